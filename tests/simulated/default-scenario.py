@@ -111,7 +111,7 @@ def is_as_expected(directory, project, seed):
     command = [SQUALL, "run", ".", "--seed", str(seed)] + ["--request", REQUEST] * (not project.has_openapi)
     done = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, text=True)
     report = " ".join(done.stdout.split())
-    parts = ("FAIL set", *project.report) if project.report else ("PASS set", "PASS reaches")
+    parts = ("FAIL set", *project.report) if project.report else ("PASS set",)
     is_ok = done.returncode == bool(project.report) and all(part in report for part in parts)
     print(f"{directory.name}, seed {seed}:", "ok" if is_ok else f"expected {parts} in\n{done.stdout}", flush=True)
     return is_ok

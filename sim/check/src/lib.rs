@@ -28,7 +28,6 @@ pub mod monotonic_reads;
 pub mod no_empty_success;
 pub mod no_failed_request;
 pub mod no_server_error;
-pub mod reaches;
 pub mod recovers;
 
 #[cfg(test)]
@@ -60,7 +59,6 @@ pub use monotonic_reads::MonotonicReads;
 pub use no_empty_success::NoEmptySuccess;
 pub use no_failed_request::NoFailedRequest;
 pub use no_server_error::NoServerError;
-pub use reaches::Reaches;
 pub use recovers::Recovers;
 
 pub use invariant::{FinalReads, Invariant, InvariantCheck, check_run};
@@ -102,7 +100,6 @@ fn register(registry: &mut InvariantRegistry) {
     registry.add::<CounterInvariant>();
     registry.add::<MonotonicReads>();
     registry.add::<Recovers>();
-    registry.add::<Reaches>();
     registry.add::<BalancedAfterRecovery>();
     registry.add::<AnsweredWithin>();
     registry.add::<BoundedRetries>();

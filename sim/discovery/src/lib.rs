@@ -17,7 +17,6 @@
 //! | `datastores` | chooses the faults of services that store writes |
 //! | `write_calls` | finds the calls that a write causes, and chooses their faults |
 //! | `faults` | chooses the faults |
-//! | `required` | chooses the services that the workload must reach |
 //! | `text`, `phases` | write the scenario |
 
 mod crash_loop;
@@ -27,7 +26,6 @@ mod examples;
 mod faults;
 mod phases;
 mod probe;
-mod required;
 mod run;
 mod select;
 mod startup_race;

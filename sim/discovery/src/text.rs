@@ -1,6 +1,5 @@
 //! Writes the default scenario as commented YAML.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use squall_learn::DerivedWorkload;
@@ -12,7 +11,7 @@ use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
 use crate::faults::{self, FaultPlan, KILL_S};
 use crate::phases::{FaultPhase, PhaseWriter};
-use crate::{Discovery, SelectedRequest, required, write_calls};
+use crate::{Discovery, SelectedRequest, write_calls};
 
 /// Time allowed for recovery in addition to the measured startup, in seconds. Proxies and
 /// connection pools commonly wait for 10 s before they retry a server.
@@ -92,7 +91,7 @@ phases:
 {phases}{final_phase}
 invariants:
 {invariants}  - recovers: {{within: {within_s}s}}
-{reaches}",
+",
             name = quote(&plan.scenario.name),
             description = self.description(recovery_s, &faults, allows_writes),
             system = self.system(plan, system),
@@ -101,7 +100,6 @@ invariants:
             final_phase = writes.final_phase,
             concurrent_writes = writer.concurrent_writes(),
             invariants = writes.invariants,
-            reaches = reach_invariants(required::groups(plan, self)),
         )
     }
 
@@ -136,23 +134,6 @@ invariants:
         let first = lines.next().into_iter();
         first.chain(lines.take_while(|line| line.starts_with(' '))).collect()
     }
-}
-
-/// Returns the invariants that require the workload to reach one service of each group.
-fn reach_invariants(groups: Vec<BTreeSet<String>>) -> String {
-    let entry =
-        |key, names: &BTreeSet<String>| format!("  - reaches: {{{key}: [{}]}}\n", list(names));
-    let (single, clusters): (Vec<_>, Vec<_>) = groups.into_iter().partition(|one| one.len() == 1);
-    let all = BTreeSet::from_iter(single.into_iter().flatten());
-    let mut text = if all.is_empty() { String::new() } else { entry("all", &all) };
-    text.extend(clusters.iter().map(|cluster| entry("any", cluster)));
-    if !text.is_empty() {
-        text.insert_str(
-            0,
-            "  # Add clients that reach these services, or remove those that need no test.\n",
-        );
-    }
-    text
 }
 
 fn client(plan: &ScenarioPlan, request: &SelectedRequest, index: usize, rate: u64) -> String {

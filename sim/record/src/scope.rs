@@ -20,12 +20,10 @@ pub struct Scope {
     /// `None` if the run had no workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access: Option<Access>,
-    /// The services that ran the workload, or that responded to a request that it caused.
+    /// The services that exchanged no application data with another host. Excludes jobs, skipped
+    /// containers and the services that ran the workload. Only the simulation observes this.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub reached: BTreeSet<String>,
-    /// The other services, except jobs and skipped containers.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub unreached: BTreeSet<String>,
+    pub no_traffic: BTreeSet<String>,
     /// The keys of the [ignored settings](crate::Summary::ignored).
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unsimulated: BTreeSet<String>,
@@ -46,19 +44,13 @@ impl Scope {
         *self == Self::default()
     }
 
-    /// Returns false if the platform does not trace requests, or the run had no workload.
-    pub fn is_traced(&self) -> bool {
-        !self.reached.is_empty() || !self.unreached.is_empty()
-    }
-
-    /// Returns the lowest access of several scenarios, and the services that any of them did not
-    /// reach.
+    /// Returns the lowest access of several scenarios, and the services that had no traffic in at
+    /// least one of them.
     pub(crate) fn narrowest<'a>(scenarios: impl Iterator<Item = &'a Self>) -> Self {
         let mut all = Self::default();
         for scope in scenarios {
             all.access = all.access.into_iter().chain(scope.access).min();
-            all.unreached.extend(scope.unreached.iter().cloned());
-            all.reached = &(&all.reached | &scope.reached) - &all.unreached;
+            all.no_traffic.extend(scope.no_traffic.iter().cloned());
             all.unsimulated.extend(scope.unsimulated.iter().cloned());
         }
         all
@@ -66,13 +58,16 @@ impl Scope {
 
     /// Adds the scope of another run of the same scenario.
     pub fn extend(&mut self, other: &Self) {
+        match (self.access, other.access) {
+            (_, None) => {}
+            (None, _) => self.no_traffic.clone_from(&other.no_traffic),
+            _ => self.no_traffic.retain(|service| other.no_traffic.contains(service)),
+        }
         self.access = self.access.max(other.access);
-        self.reached.extend(other.reached.iter().cloned());
-        self.unreached = &(&self.unreached | &other.unreached) - &self.reached;
         self.unsimulated.extend(other.unsimulated.iter().cloned());
     }
 
-    /// Returns ` [reads only; no request traced to db; not simulated: ulimits]`, or an empty string
+    /// Returns ` [reads only; no traffic: db; not simulated: ulimits]`, or an empty string
     /// if none of the parts applies.
     pub fn verdict_suffix(&self) -> String {
         let access = match self.access {
@@ -82,7 +77,7 @@ impl Scope {
         };
         let parts = [
             access,
-            list("no request traced to", &self.unreached),
+            list("no traffic:", &self.no_traffic),
             list("not simulated:", &self.unsimulated),
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
@@ -140,27 +135,27 @@ fn list(label: &str, names: &BTreeSet<String>) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn scope(access: Access, reached: &str, unreached: &str) -> Scope {
-        let names = |names: &str| BTreeSet::from_iter(names.split(' ').map(str::to_owned));
-        let (reached, unreached) = (names(reached), names(unreached));
-        Scope { access: Some(access), reached, unreached, ..Scope::default() }
+    fn scope(access: Access, no_traffic: &str) -> Scope {
+        let no_traffic = no_traffic.split(' ').map(str::to_owned).collect();
+        Scope { access: Some(access), no_traffic, ..Scope::default() }
     }
 
     #[test]
     fn one_scenario_does_not_hide_the_scope_of_another() {
-        let scopes = [scope(Access::ReadsOnly, "api", "db"), scope(Access::Writes, "db", "queue")];
-        assert_eq!(Scope::narrowest(scopes.iter()), scope(Access::ReadsOnly, "api", "db queue"));
+        let scopes = [scope(Access::ReadsOnly, "db"), scope(Access::Writes, "queue")];
+        assert_eq!(Scope::narrowest(scopes.iter()), scope(Access::ReadsOnly, "db queue"));
     }
 
     #[test]
     fn scope_of_several_runs_is_their_union() {
         let mut all = Scope::default();
         assert_eq!(all.verdict_suffix(), "");
-        all.extend(&scope(Access::ReadsOnly, "api", "db queue"));
-        assert_eq!(all.verdict_suffix(), " [reads only; no request traced to db, queue]");
-        all.extend(&scope(Access::Unknown, "db", "api queue"));
-        assert_eq!(all.verdict_suffix(), " [no request traced to queue]");
-        all.extend(&scope(Access::Writes, "queue", "api db"));
+        all.extend(&scope(Access::ReadsOnly, "db queue"));
+        assert_eq!(all.verdict_suffix(), " [reads only; no traffic: db, queue]");
+        all.extend(&Scope::default());
+        all.extend(&scope(Access::Unknown, "api queue"));
+        assert_eq!(all.verdict_suffix(), " [no traffic: queue]");
+        all.extend(&scope(Access::Writes, "api db"));
         assert_eq!(all.verdict_suffix(), " [with writes]");
     }
 }

@@ -26,8 +26,6 @@ pub(crate) enum FindingSeverity {
     NoRecovery,
     Errors,
     Latency,
-    NoImpact,
-    /// No request failed, and the platform does not know whether any reached the fault's target.
     NoErrors,
     Untested,
 }
@@ -67,20 +65,19 @@ pub(crate) fn ranked(record: &RunRecord, mut impacts: Vec<FaultImpact>) -> Vec<R
     findings
 }
 
-/// Returns the services that a fault targets and that the workload did not reach. The peers of a
-/// link fault count only if it reached none of them.
-pub(crate) fn unreached_targets<'a>(
+/// Returns the services without traffic that a fault targets. The peers of a link fault count only if
+/// none of them had traffic.
+pub(crate) fn targets_without_traffic<'a>(
     record: &'a RunRecord,
     fault: &FaultInterval<'_>,
 ) -> Vec<&'a str> {
-    let is_reached = |service: &&str| record.summary.scope.reached.contains(*service);
+    let (pods, no_traffic) = (Pods::new(&record.changes), &record.summary.scope.no_traffic);
+    let find = |name: &Name| no_traffic.get(pods.service(name.as_str())).map(String::as_str);
     let targets = fault.events().flat_map(|one| one.targets.iter().chain([&one.host]));
-    let mut all = services(record, targets);
-    let peers = services(record, fault.event.peers.iter());
-    if !peers.iter().any(is_reached) {
-        all.extend(peers);
-    }
-    all.into_iter().filter(|service| !is_reached(service)).collect()
+    let mut all = BTreeSet::from_iter(targets.filter_map(find));
+    let peers: Option<Vec<_>> = fault.event.peers.iter().map(find).collect();
+    all.extend(peers.into_iter().flatten());
+    all.into_iter().collect()
 }
 
 impl FindingSeverity {
@@ -96,10 +93,8 @@ impl FindingSeverity {
             if has_recovered(record, exposure) { Self::Errors } else { Self::NoRecovery }
         } else if requests.iter().any(|one| one.latency_us >= SLOW_US) {
             Self::Latency
-        } else if !record.summary.scope.is_traced() {
+        } else if targets_without_traffic(record, &exposure.fault).is_empty() {
             Self::NoErrors
-        } else if unreached_targets(record, &exposure.fault).is_empty() {
-            Self::NoImpact
         } else {
             Self::Untested
         }
@@ -112,23 +107,10 @@ impl FindingSeverity {
             Self::NoRecovery => "no recovery",
             Self::Errors => "errors",
             Self::Latency => "latency",
-            Self::NoImpact => "no impact",
             Self::NoErrors => "no errors",
             Self::Untested => "untested",
         }
     }
-}
-
-/// Returns the services that have these names, or a container with one of them.
-fn services<'a, 'n>(
-    record: &'a RunRecord,
-    names: impl Iterator<Item = &'n Name>,
-) -> BTreeSet<&'a str> {
-    let pods = Pods::new(&record.changes);
-    let names = BTreeSet::from_iter(names.map(|name| pods.service(name.as_str())));
-    let scope = &record.summary.scope;
-    let all = scope.reached.union(&scope.unreached).map(String::as_str);
-    all.filter(|service| names.contains(*service)).collect()
 }
 
 /// Returns false if the last request of a client before the next fault failed, well after the end of
@@ -173,7 +155,6 @@ mod tests {
         });
         let (requests, events) = (requests.collect(), events.collect());
         let mut record = RunRecord { requests, events, ..RunRecord::default() };
-        record.summary.scope.reached = hosts.map(str::to_owned).into();
         record.summary.invariants.push(Invariant {
             name: "set".to_owned(),
             passed: Some(false),
@@ -188,16 +169,14 @@ mod tests {
             "no recovery: without d",
             "errors: without c",
             "latency: without b",
-            "no impact: without a",
+            "no errors: without a",
             "untested: without e",
         ];
         assert_eq!(Vec::from_iter(rows), expected);
 
-        record.summary.scope.unreached.extend(record.summary.scope.reached.take("a"));
+        record.summary.scope.no_traffic.insert("a".to_owned());
         let impact = crate::outages::all_impacts(&record).remove(0);
         assert_eq!(impact.severity, FindingSeverity::Untested);
-        assert_eq!(impact.description, "no request was traced to a");
-        record.summary.scope = Default::default();
-        assert_eq!(crate::outages::all_impacts(&record)[0].severity, FindingSeverity::NoErrors);
+        assert_eq!(impact.description, "no traffic: a");
     }
 }

@@ -9,7 +9,7 @@ use squall_record::{
 };
 
 use crate::exposure::{FaultExposure, exposures};
-use crate::findings::{FindingSeverity, unreached_targets};
+use crate::findings::{FindingSeverity, targets_without_traffic};
 use crate::time::span;
 use crate::{operation, values};
 
@@ -74,7 +74,7 @@ fn impact(
             duration_us.map(|us| format!("for {}", span(us))).unwrap_or_default()
         }
         None if severity == FindingSeverity::Untested && !requests.is_empty() => {
-            format!("no request was traced to {}", unreached_targets(record, fault).join(", "))
+            format!("no traffic: {}", targets_without_traffic(record, fault).join(", "))
         }
         None => {
             let others = all.iter().filter(|other| !std::ptr::eq(*other, exposure));

@@ -176,7 +176,7 @@ pub(crate) fn is_message(line: &str) -> bool {
         && (line.contains("\"antithesis_") || looks_like_operation(line))
 }
 
-pub(crate) fn looks_like_operation(line: &str) -> bool {
+fn looks_like_operation(line: &str) -> bool {
     let has = |key| line.contains(key);
     has("\"f\"") && has("\"type\"") && (has("\"process\"") || has("\"invoke\""))
 }

@@ -160,8 +160,8 @@ pub struct RunMeasurements {
     pub trace_hash: String,
     /// The wall-clock time at the start of the run, since the Unix epoch.
     pub epoch: Duration,
-    /// The hosts that the workload reached, if that is known.
-    pub reached_hosts: Option<BTreeSet<Name>>,
+    /// The hosts that ran a command or exchanged application data, if the platform observes that.
+    pub active_hosts: Option<BTreeSet<Name>>,
 }
 
 impl Runner {
@@ -415,8 +415,8 @@ impl RunnerOutcome {
         };
         recurring::remove_absent_targets(&self.recurring, &mut record);
         if self.access.is_some() || !record.requests.is_empty() {
-            let reached_hosts = measured.reached_hosts.as_ref();
-            record.summary.scope = scope::from_record(&record, self.access, reached_hosts);
+            let active_hosts = measured.active_hosts.as_ref();
+            record.summary.scope = scope::from_record(&record, self.access, active_hosts);
         }
         notes::explain_failed_startup(&mut record);
         let mut extra_notes = notes::crashed_containers(&record);

@@ -39,7 +39,6 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
         // Only the traffic shows this dependency.
         "partition: {between: db, and: [api]}",
         "recreate: [api]",
-        "reaches: {all: [api, db, web]}",
     ];
     assert_contains(&unwrapped(&text), &parts);
     assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
@@ -156,49 +155,15 @@ phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '>
 }
 
 #[test]
-fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
+fn default_scenario_lists_a_dead_service_behind_a_static_page() {
     let servers = "server { listen 80; location / { return 200; } }";
     for (name, script) in [("exits", "sleep 2; exit 1"), ("never-listens", "sleep 1; sleep 9999")] {
         let services = format!(
             "{WEB}, api: {{image: busybox, x-squall: {{use: emulator}}, expose: [3000], command: [sh, -c, '{script}']}}"
         );
         let run = squall(&project(name, &services, servers), &["run", "."]);
-        assert!(matches!(run.status.code(), Some(1 | 2)), "{}", out(&run));
-        let parts = ["no request was traced to api;", "add one with `--request`", "[reads only;"];
-        assert_contains(&unwrapped(&out(&run)), &parts);
+        assert_contains(&unwrapped(&out(&run)), &["[reads only; no traffic: api]"]);
     }
-}
-
-#[test]
-fn container_that_never_listens_is_not_reached_through_a_shared_network_stack() {
-    let services = "web: {image: nginx, x-squall: {use: emulator}, ports: ['80:80']},
-        api: {image: busybox, x-squall: {use: emulator}, network_mode: 'service:web', command: [sh, -c, 'sleep 1; sleep 9999']}";
-    let project = project("shared-stack", services, "");
-    let scenario = "scenario: s\nsystem: {compose: compose.yaml}
-clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
-phases: [{phase: p, for: 2s, expect: {success: 100%}}]";
-    write(&project, "s.yaml", scenario);
-    let run = expect_status(&project, "run s.yaml", 0);
-    assert_contains(&unwrapped(&out(&run)), &["no request traced to api]"]);
-}
-
-#[test]
-fn only_completed_jobs_and_idle_containers_need_not_be_reached() {
-    let services = "web: {image: nginx, x-squall: {use: emulator}, ports: ['80:80'], depends_on: [migrate]},
-        migrate: {image: busybox, x-squall: {use: emulator}, command: 'true'},
-        shell: {image: busybox, x-squall: {use: emulator}, command: 'sleep 9999', expose: [22]},
-        exits: {image: busybox, x-squall: {use: emulator}, command: [sh, -c, 'sleep 5; true'], restart: always},
-        worker: {image: alpine, x-squall: {use: emulator}, command: [sh, -c, 'sleep 1; sleep 9999']}";
-    let init = expect_status(&project("required", services, ""), "init --output -", 0);
-    assert_contains(&unwrapped(&out(&init)), &["reaches: {all: [exits, web, worker]}"]);
-}
-
-#[test]
-fn proxy_does_not_count_for_the_server_behind_it() {
-    let services = format!("{WEB}, api: {{image: nginx, x-squall: {{use: emulator}}}}");
-    let servers = "server { listen 80; location / { proxy_pass http://api; } }";
-    let init = expect_status(&project("proxy", &services, servers), "init --output -", 0);
-    assert_contains(&unwrapped(&out(&init)), &["reaches: {all: [api, web]}"]);
 }
 
 #[test]

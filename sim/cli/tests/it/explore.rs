@@ -70,9 +70,9 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
-    let default_run = expect_status(&directory, "run docker-compose.yml --seed 1", 2);
+    let default_run = expect_status(&directory, "run docker-compose.yml --seed 1", 0);
     let text = unwrapped(&out(&default_run));
-    assert!(text.contains("cannot evaluate reaches (no request was traced to spare;"), "{text}");
+    assert!(text.contains("no traffic: spare"), "{text}");
     let impact = "without web 100% of the requests fail, recovered ";
     assert!(text.contains(impact), "{text}");
     assert!(text.contains("without spare inconclusive: no check observed it afterwards"), "{text}");
@@ -98,8 +98,6 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
 #[test]
 fn one_shot_container_that_has_exited_does_not_fail_the_run() {
     let directory = web_with_task("finished-made", "echo done", "");
-    // No request reaches `spare`, which would make the run inconclusive.
-    edit(&directory, "docker-compose.yml", SPARE, "");
     let text = out(&expect_status(&directory, "run docker-compose.yml --verbose", 0));
     assert!(text.contains("inconclusive for task: it had already exited"), "{text}");
     assert!(!text.contains("task: started"), "a finished job is not restarted:\n{text}");

@@ -141,7 +141,7 @@ fn every_verdict_names_the_substitutes_and_the_scope() {
     let replaced = " (web was emulated; api ran as a stub; admin was skipped)";
     let text =
         run(&project, "run x.yaml --quiet --html run.html --junit run.xml --markdown run.md", 0);
-    let scope = "reads only; no request traced to api";
+    let scope = "reads only; no traffic: api";
     let suffix = format!("{replaced} [{scope}]");
     assert_eq!(text, format!("passed: x{suffix}"));
     let sweep = "sweep x.yaml --seeds 1 --html sweep.html --junit sweep.xml --output sweep.json";

@@ -14,7 +14,7 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
 use crate::ContainerExec;
-use crate::reach::ReachTracker;
+use crate::host_table::HostTable;
 use crate::run::{RunHooks, run_plan};
 
 const EXCHANGES_MAX: usize = 1_000;
@@ -33,16 +33,16 @@ pub fn record_http(
     options: &RunOptions,
 ) -> Result<(RunRecord, Vec<RawExchange>), RunError> {
     let log = Arc::new(Mutex::new(HttpLog::default()));
-    let (reach, shared) = (log.lock().reach.clone(), log.clone());
+    let (hosts, shared) = (log.lock().hosts.clone(), log.clone());
     let observer = Box::new(move |event: &NetworkEvent<'_>| shared.lock().record(event));
-    let hooks = RunHooks { observer: Some(observer), reach, ..RunHooks::default() };
+    let hooks = RunHooks { observer: Some(observer), hosts, ..RunHooks::default() };
     let record = run_plan(plan, exec, options, Arc::new(()), hooks)?;
     Ok((record, std::mem::take(&mut log.lock().exchanges)))
 }
 
 #[derive(Default)]
 struct HttpLog {
-    reach: ReachTracker,
+    hosts: HostTable,
     /// The index of each connection's current exchange, by host and by local and remote address.
     connections: BTreeMap<(HostId, SocketAddr, SocketAddr), Option<usize>>,
     exchanges: Vec<RawExchange>,
@@ -56,7 +56,7 @@ impl HttpLog {
             _ => return,
         };
         let key = (event.host, call.local, call.remote);
-        if call.operation == SocketOperation::Connect && self.reach.runs_command(event.host) {
+        if call.operation == SocketOperation::Connect && self.hosts.runs_command(event.host) {
             self.connections.insert(key, None);
         } else if call.operation == SocketOperation::Close {
             self.connections.remove(&key);

@@ -24,7 +24,7 @@
 //! | `calls` | the calls between containers, and the failpoints on them |
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | tracing of requests and values |
-//! | `reach` | which hosts the workload reached |
+//! | `host_table` | the names, addresses and running commands of hosts |
 //! | `lookups` | failed DNS lookups |
 //! | `refusals` | tests that use a wrong address or name |
 //! | `traffic` | which hosts communicate, for discovery |
@@ -45,6 +45,7 @@ mod computation;
 mod contacts;
 mod docker_api;
 mod failpoints;
+mod host_table;
 mod http;
 mod http_log;
 mod inspect;
@@ -57,7 +58,6 @@ mod platform;
 mod pods;
 mod policy_net;
 mod programs;
-mod reach;
 mod refusals;
 mod request_trace;
 mod run;

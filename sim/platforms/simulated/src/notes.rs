@@ -12,7 +12,7 @@ use squall_record::{Failure, HttpResult, Pods, RunRecord};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use crate::contacts::UnknownNames;
-use crate::reach::ReachTracker;
+use crate::host_table::HostTable;
 
 const NAMES_MAX: usize = 3;
 
@@ -56,7 +56,7 @@ pub(crate) fn unknown_names(record: &RunRecord, unknown: &UnknownNames) -> BTree
 }
 
 /// Describes a call that shows that the peer of a TCP connection cannot be reached.
-pub(crate) fn failed_connection(call: &SocketCall, hosts: &ReachTracker) -> Option<String> {
+pub(crate) fn failed_connection(call: &SocketCall, hosts: &HostTable) -> Option<String> {
     use ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
     let IpAddr::V4(ip) = call.remote.ip() else { return None };
     let owner = || hosts.owner_name(ip.into());

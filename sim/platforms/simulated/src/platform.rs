@@ -41,10 +41,10 @@ use crate::ContainerExec;
 use crate::computation::Computations;
 use crate::contacts::ContactLog;
 use crate::failpoints::FailpointTable;
+use crate::host_table::HostTable;
 use crate::http::Interceptors;
 use crate::inspect::guests::GuestTable;
 use crate::policy_net::PolicyEnforcer;
-use crate::reach::ReachTracker;
 use crate::startup::StartupTimes;
 
 /// Address prefix of hosts outside the system: RFC 2544's range, which manifests should not use.
@@ -80,7 +80,7 @@ pub(super) struct PlatformOptions {
     pub(super) startup_times: Arc<StartupTimes>,
     pub(super) computations: Computations,
     pub(super) failpoints: FailpointTable,
-    pub(super) reach: ReachTracker,
+    pub(super) hosts: HostTable,
     pub(super) guests: GuestTable,
 }
 
@@ -306,7 +306,6 @@ impl Platform for SimulatedPlatform {
         let spec = HostSpec { name: name.to_owned(), ..HostSpec::default() };
         let client = self.add_routed_host(spec, address);
         self.route_published_ports(client, address);
-        self.options.reach.add_workload(client);
         client
     }
 

@@ -27,16 +27,15 @@ use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 use crate::calls::CallTracker;
 use crate::computation::Computations;
 use crate::failpoints::{FailpointTable, FileObserver};
+use crate::host_table::HostTable;
 use crate::inspect::guests::{GuestBreakpoint, GuestTable};
 use crate::kubernetes::KubernetesSystem;
 use crate::platform::{NameResolution, PlatformOptions, SimulatedPlatform};
-use crate::reach::ReachTracker;
 use crate::request_trace::GuestRequests;
 use crate::shell::ShellSession;
 use crate::startup::StartupTimes;
 use crate::system::ComposeSystem;
 use crate::warm::{self, WarmFiles};
-use crate::written::WrittenValues;
 use crate::{
     ContainerExec, command_words, docker_api, kubernetes_api, notes, refusals, trace_file,
 };
@@ -79,8 +78,8 @@ pub fn run_unmasked(
 #[derive(Default)]
 pub(crate) struct RunHooks {
     pub(crate) observer: Option<NetworkObserver>,
-    /// The run's tracker, which an observer may read.
-    pub(crate) reach: ReachTracker,
+    /// The run's hosts, which an observer may read.
+    pub(crate) hosts: HostTable,
     /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
     pub(crate) file_writes: Option<Arc<dyn FileObserver>>,
     pub(crate) breakpoint: Option<GuestBreakpoint>,
@@ -92,7 +91,7 @@ struct RunObservers {
     journal: Arc<Journal>,
     preemptions: PreemptionLedger,
     failpoints: FailpointTable,
-    reach: ReachTracker,
+    hosts: HostTable,
     calls: Option<CallTracker>,
     guest_requests: Option<Mutex<GuestRequests>>,
     startup_times: Arc<StartupTimes>,
@@ -104,9 +103,9 @@ pub(crate) fn run_plan(
     exec: ContainerExec,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
-    RunHooks { observer, reach, file_writes, breakpoint, shell }: RunHooks,
+    RunHooks { observer, hosts, file_writes, breakpoint, shell }: RunHooks,
 ) -> Result<RunRecord, RunError> {
-    let observers = Arc::new(RunObservers::new(plan, options, reach, file_writes));
+    let observers = Arc::new(RunObservers::new(plan, options, hosts, file_writes));
     let journal = &observers.journal;
     let may_suspend = shell.is_some() || breakpoint.is_some();
     let config = observers.engine_config(plan, options, observer, may_suspend)?;
@@ -142,7 +141,7 @@ pub(crate) fn run_plan(
         let names = || host_names(&plan.scenario, &*system, &platform);
         observers.fill_sinks(&options, platform.now(), names);
         let unknown_names = platform.contacts.lock().unknown_names();
-        (outcome, platform.contacts(), unknown_names)
+        (outcome, unknown_names)
     })
     .map_err(|error| RunError::Simulator {
         host: error.host,
@@ -157,8 +156,7 @@ pub(crate) fn run_plan(
                 .retain(|(class, _)| !observers.failpoints.has_secret(class, &plan.secrets));
         }
     }
-    let ((runner_outcome, shell_check), contacts, unknown_names) = outcome.value;
-    let timeline = RunRecord { contacts, ..journal.timeline() };
+    let ((runner_outcome, shell_check), unknown_names) = outcome.value;
     let measurements = RunMeasurements {
         seed: options.seed,
         virtual_time: outcome.elapsed,
@@ -166,7 +164,7 @@ pub(crate) fn run_plan(
         events: outcome.events,
         trace_hash: format!("{:016x}", outcome.trace_hash),
         epoch,
-        reached_hosts: observers.reach.reached_hosts(plan, &timeline),
+        active_hosts: Some(observers.hosts.active_hosts()),
     };
     let mut record = runner_outcome.into_record(measurements, journal);
     record.summary.invariants.extend(shell_check);
@@ -182,12 +180,11 @@ impl RunObservers {
     fn new(
         plan: &ScenarioPlan,
         options: &RunOptions,
-        reach: ReachTracker,
+        hosts: HostTable,
         file_writes: Option<Arc<dyn FileObserver>>,
     ) -> Self {
         let scenario = &plan.scenario;
         let failpoints = FailpointTable::new(options, file_writes);
-        reach.follow(WrittenValues::from_scenario(scenario));
         let mut triggers = scenario.steps().filter_map(|step| step.when.as_ref());
         // With the SDK, a command can request such a failpoint.
         let has_trigger = scenario.provides_sdk() || triggers.any(Failpoint::is_on_calls);
@@ -198,9 +195,9 @@ impl RunObservers {
             calls: (logs_calls || has_trigger)
                 .then(|| CallTracker::new(failpoints.clone(), logs_calls)),
             guest_requests: (options.records_guest_requests && scenario.clients.is_empty())
-                .then(|| Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))),
+                .then(|| Mutex::new(GuestRequests::new(hosts.clone(), failpoints.clone()))),
             failpoints,
-            reach,
+            hosts,
             startup_times: Arc::new(StartupTimes::new(plan)),
             computations: Computations::new(plan),
         }
@@ -237,7 +234,7 @@ impl RunObservers {
             stall_limit,
             trace: trace.transpose()?,
             observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
-                for_network.reach.record(event);
+                for_network.hosts.record(event);
                 for_network.record_failed_connection(event);
                 if let Some(requests) = &for_network.guest_requests {
                     requests.lock().record(event);
@@ -279,15 +276,15 @@ impl RunObservers {
             startup_times: self.startup_times.clone(),
             computations: self.computations.clone(),
             failpoints: self.failpoints.clone(),
-            reach: self.reach.clone(),
+            hosts: self.hosts.clone(),
             guests,
         }
     }
 
     fn record_failed_connection(&self, event: &NetworkEvent<'_>) {
         if let NetworkEventKind::Call(call) = &event.what
-            && let Some(text) = notes::failed_connection(call, &self.reach)
-            && let Some(host) = self.reach.host_name(event.host)
+            && let Some(text) = notes::failed_connection(call, &self.hosts)
+            && let Some(host) = self.hosts.name(event.host)
         {
             let at = Duration::from_nanos(event.at_ns);
             self.journal.record_unlogged_error(at, host.as_str(), &text);
@@ -307,9 +304,6 @@ impl RunObservers {
                 self.failpoints.on_line(line.host, text);
                 journal.record_output(at, host, id, text, writer)
             }
-        }
-        if journal.is_operation_from(host, text) {
-            self.reach.add_workload(line.host);
         }
     }
 
@@ -408,7 +402,7 @@ fn add_plan_facts(record: &mut RunRecord, plan: &ScenarioPlan) {
     record.summary.set_ignored(ignored.collect());
     for unit in &plan.outline.units {
         if unit.is_job || unit.programs.iter().all(|program| program == SKIPPED) {
-            record.summary.scope.unreached.remove(&unit.name);
+            record.summary.scope.no_traffic.remove(&unit.name);
         }
     }
     record.origin.containers.clone_from(&plan.outline.containers);

@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 
 use memchr::memmem;
-use squall_scenario::Scenario;
-use squall_scenario::file::client::OperationValue;
 
 /// A shorter value could occur randomly in encrypted or compressed data.
 const VALUE_BYTES_MIN: usize = 6;
@@ -20,15 +18,6 @@ impl WrittenValues {
     pub(crate) fn new<'a>(prefixes: impl IntoIterator<Item = &'a str>) -> Self {
         let prefixes = prefixes.into_iter().filter(|prefix| !prefix.is_empty());
         Self { prefixes: prefixes.map(str::to_owned).collect(), sent: BTreeSet::new() }
-    }
-
-    /// Recognizes the values of operations that have a template such as `order${id}`.
-    pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
-        let requests = scenario.clients.iter().flat_map(|client| client.requests());
-        Self::new(requests.filter_map(|request| match &request.operation.as_ref()?.value {
-            OperationValue::Input(value) => Some(value.as_str()?.split_once("${id}")?.0),
-            OperationValue::Output(_) => None,
-        }))
     }
 
     /// Adds the values in data that the workload sends.

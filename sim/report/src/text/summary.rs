@@ -146,9 +146,7 @@ fn write_findings(out: &mut impl Write, all: &[findings::RankedFinding]) -> io::
     for one in shown {
         let style = match one.severity {
             FindingSeverity::Errors | FindingSeverity::Latency => OPEN,
-            FindingSeverity::NoImpact | FindingSeverity::NoErrors | FindingSeverity::Untested => {
-                QUIET
-            }
+            FindingSeverity::NoErrors | FindingSeverity::Untested => QUIET,
             _ => BAD,
         };
         let severity = format!("{style}{:width$}{style:#}", one.severity.label());

@@ -1,7 +1,7 @@
 //! The part of the journal that interprets program output: messages, operations and the log
 //! patterns of properties.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,8 +52,6 @@ pub(crate) struct Reports {
     pub(crate) observed_us: BTreeMap<Name, u64>,
     /// The label of each command, by id minus one.
     command_labels: Vec<String>,
-    /// The hosts whose main process has reported an operation.
-    reporters: BTreeSet<Name>,
     log_searches: Vec<LogSearch>,
     pub(crate) recorder: Option<Recorder>,
     early_events: Vec<ReportedEvent>,
@@ -101,9 +99,6 @@ impl Reports {
 
     pub(crate) fn add_operation(&mut self, event: ReportedOperation) {
         let (host, at_us) = (event.host.clone(), event.at_us);
-        if event.source == host {
-            self.reporters.insert(host.clone());
-        }
         let result = match &self.recorder {
             Some(recorder) => recorder.record_reported(event),
             None if self.early_events.len() >= EARLY_EVENTS_MAX => {
@@ -145,12 +140,6 @@ impl Reports {
 }
 
 impl Journal {
-    /// Returns true if a recorded line has the form of an operation, and the main process of its
-    /// container has reported one.
-    pub fn is_operation_from(&self, host: &str, line: &str) -> bool {
-        message::looks_like_operation(line) && self.reports().reporters.contains(host)
-    }
-
     /// Records all XML files that a command wrote, before its result is returned.
     pub fn record_xml_files(&self, command_id: u32, files: Vec<WrittenFile>) {
         self.reports().xml_files.insert(command_id, files);

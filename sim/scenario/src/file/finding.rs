@@ -26,7 +26,7 @@ pub struct SavedFinding {
     /// Other signatures that the same check had at that time. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_failures: Vec<String>,
-    /// What the measured runs did not test, such as unreached services. A run with other
+    /// What the measured runs did not test, such as services without traffic. A run with other
     /// gaps does not show a fix. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,

@@ -20,7 +20,7 @@ pub(super) fn find_gaps(finding: &Finding, record: &RunRecord) -> BTreeSet<Strin
         };
         gaps.insert(format!("{} {substitute}", container.name));
     }
-    gaps.extend(summary.scope.unreached.iter().map(|it| format!("no request was traced to {it}")));
+    gaps.extend(summary.scope.no_traffic.iter().map(|it| format!("{it} had no traffic")));
 
     let mut has_success = BTreeMap::new();
     for request in &record.requests {

@@ -64,7 +64,7 @@ impl SimulatedPlatform {
         self.options.failpoints.set_owner(address, host);
         self.contacts.lock().set_owner(address, host);
         self.contacts.lock().add_host(host, &name, host);
-        self.options.reach.add_host(host, &name, host);
+        self.options.hosts.add_host(host, &name, host);
         state.hosts.insert(host, HostState::new(&name, address, host));
         self.host_added.notify_one();
         host
@@ -102,7 +102,7 @@ impl HostManager for SimulatedPlatform {
             disk: Some(DISK),
         };
         let joined = self.control.join(host, spec);
-        self.options.reach.add_host(joined, name, self.network_of(host));
+        self.options.hosts.add_host(joined, name, self.network_of(host));
         self.contacts.lock().add_host(joined, name, self.network_of(host));
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {

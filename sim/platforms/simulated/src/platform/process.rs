@@ -195,17 +195,10 @@ impl SimulatedPlatform {
         let (guest, journal, id) = (self.guest(host), self.journal.clone(), command.id);
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
-        let reach = (!command.is_auxiliary).then(|| self.options.reach.clone());
-        if command.input.is_some() {
-            self.options.reach.add_workload(host); // like a container that reports its own operations
-        }
-        let running = reach.as_ref().map(|reach| reach.begin_command(host, &self.control));
+        let running = (!command.is_auxiliary).then(|| self.options.hosts.begin_command(host));
         let result = self.control.exec(host, move |handle| {
             let handle = policies(handle);
             started.store(true, Ordering::Relaxed);
-            if let Some(reach) = reach {
-                reach.add_origin(host);
-            }
             Box::pin(async move {
                 let handle = handle.with_spec(&spec);
                 if guest.is_attached() {

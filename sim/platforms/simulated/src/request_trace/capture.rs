@@ -15,8 +15,7 @@ use squall_record::Name;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::summary::{self, MessageSummary};
-
-pub(super) const DNS_PORT: u16 = 53;
+use crate::host_table::DNS_PORT;
 
 /// Identifies a connection by the initiator's socket address and the peer's IP address.
 pub(super) type ObservedConnection = (SocketAddr, IpAddr);

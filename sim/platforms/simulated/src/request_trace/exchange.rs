@@ -17,9 +17,10 @@ use squall_record::{Name, RequestRecord};
 use tokio::task;
 
 use super::capture::{
-    CapturedPacket, DNS_PORT, ObservedConnection, ObservedEvent, ObservedKind, ObservedTraffic,
+    CapturedPacket, ObservedConnection, ObservedEvent, ObservedKind, ObservedTraffic,
 };
 use super::summary::{MessageKind, MessageSummary};
+use crate::host_table::DNS_PORT;
 
 /// Maximum time for one task to hand work to another, unless the host is very busy.
 const HANDOFF_MAX_US: u64 = 1_000;

@@ -15,10 +15,9 @@ use squall_engine::observe::{
 };
 use squall_record::{Failure, HttpExchange, HttpResult, Name, RequestRecord, RunRecord};
 
-use super::capture::DNS_PORT;
 use super::summary::{self, StartLine};
 use crate::failpoints::FailpointTable;
-use crate::reach::ReachTracker;
+use crate::host_table::{DNS_PORT, HostTable};
 
 /// Maximum number of requests whose method and URL are recorded.
 const EXCHANGES_MAX: usize = 10_000;
@@ -27,7 +26,7 @@ const EXCHANGES_MAX: usize = 10_000;
 const HEAD_BYTES_MAX: usize = 4096;
 
 pub(crate) struct GuestRequests {
-    reach: ReachTracker,
+    hosts: HostTable,
     failpoints: FailpointTable,
     names: BTreeMap<HostId, Name>,
     servers: BTreeSet<HostId>,
@@ -61,9 +60,9 @@ enum Destination {
 }
 
 impl GuestRequests {
-    pub(crate) fn new(reach: ReachTracker, failpoints: FailpointTable) -> Self {
+    pub(crate) fn new(hosts: HostTable, failpoints: FailpointTable) -> Self {
         let (names, servers, connections, attempts, destinations) = Default::default();
-        Self { reach, failpoints, names, servers, connections, attempts, destinations }
+        Self { hosts, failpoints, names, servers, connections, attempts, destinations }
     }
 
     pub(crate) fn record(&mut self, event: &NetworkEvent<'_>) {
@@ -134,7 +133,7 @@ impl GuestRequests {
 
     /// Adds an attempt and returns its index, if the host may be a workload.
     fn begin(&mut self, host: HostId, destination: Destination, sent_us: u64) -> Option<usize> {
-        let is_command = self.reach.runs_command(host);
+        let is_command = self.hosts.runs_command(host);
         if !is_command && (self.servers.contains(&host) || !self.failpoints.is_guest(host)) {
             return None;
         }

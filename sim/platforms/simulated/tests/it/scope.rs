@@ -1,4 +1,4 @@
-//! Tests of the scope of a run: which services the workload reached, and whether it wrote.
+//! Tests of the scope of a run: which services had no traffic, and whether the workload wrote.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,8 +10,8 @@ use axum::routing::get;
 use futures::future::BoxFuture;
 use squall_host::command::CommandOutput;
 use squall_host::net::Net;
-use squall_host::{Diagnostics, Host, Mutex, ProcessSpec, Program, ProgramInfo, Shutdown};
-use squall_record::{Access, Summary, Verdict};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_record::{Summary, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::client::send_once;
 use squall_scenario::file::HttpUrl;
@@ -29,118 +29,63 @@ async fn query(net: Net) {
     let _ = send_once(&net, &url, &Default::default(), Duration::from_secs(1)).await;
 }
 
-/// A server that queries `db` every 100 ms, and for each request of `/query`.
+/// A server that queries `db` for each request of `/query`.
 fn load_app(_: &ProcessSpec) -> Result<Program, Diagnostics> {
     Ok(Program::new(ProgramInfo::default(), |host: Host, _: Shutdown| serve(host)))
 }
 
 async fn serve(host: Host) -> io::Result<()> {
     let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
-    let (heartbeat_net, net) = (host.net.clone(), host.net.clone());
-    tokio::spawn(async move {
-        let mut ticks = tokio::time::interval(Duration::from_millis(100));
-        loop {
-            ticks.tick().await;
-            tokio::spawn(query(heartbeat_net.clone()));
-        }
-    });
-    let slow = || async { tokio::time::sleep(Duration::from_millis(300)).await };
     let app = Router::new()
         .route("/", get(|| async {}).post(|| async {}))
-        .route("/slow", get(slow))
-        .route("/query", get(move || query(net.clone())));
+        .route("/query", get(move || query(host.net.clone())));
     axum::serve(listener, app).await
 }
 
-/// Runs a client, and another step, through a kill and a partition of `db`.
-fn run(test: &str, client: &str, step: &str) -> Summary {
-    let scenario = format!(
-        "scenario: test
-system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: app}}}}
-clients: [{{name: load, {client}}}]
-phases:
-  - phase: faults
-    for: 12s
-    steps:
-      - {{at: 3s, kill: db, for: 2s}}
-      - {{at: 7s, partition: {{between: db, and: [app]}}, for: 2s}}
-      {step}
-invariants: [every-request-answered, reaches: {{all: [app, db]}}]"
-    );
-    let files = [("docker-compose.yml", COMPOSE)];
-    simulate(&valid_plan(test, &scenario, &files, &[("web", load), ("app", load_app)]), 1).summary
-}
-
 #[test]
-fn heartbeats_do_not_reach_a_service() {
-    for (client, access) in [
-        ("get: 'http://localhost:8080/', rate: 5/s", "reads only"),
-        ("post: 'http://localhost:8080/', rate: 5/s", "with writes"),
-        ("post: 'http://localhost:8080/slow', rate: 5/s", "reads only"), // status 405
-        ("get: 'http://localhost:8080/slow', users: 3, think_time: 1ms", "reads only"),
+fn scope_has_the_access_and_the_services_without_traffic() {
+    for (client, step, suffix) in [
+        ("get: 'http://app/'", "", " [reads only; no traffic: db]"),
+        ("post: 'http://app/'", "", " [with writes; no traffic: db]"),
+        ("post: 'http://app/query'", "", " [reads only; no traffic: db]"), // status 405
+        ("get: 'http://app/query'", "", " [reads only]"),
+        ("get: 'http://app:81/'", "", " [reads only; no traffic: app, db]"),
+        ("get: 'http://app/'", "exec: {target: db, command: 'true'}", ""),
     ] {
-        let summary = run("scope-heartbeats", client, "");
-        let suffix = format!(" [{access}; no request traced to db]");
-        assert_eq!(summary.scope.verdict_suffix(), suffix, "{client}");
-        assert_eq!(summary.verdict, Verdict::Inconclusive, "{client}");
-    }
-}
-
-#[test]
-fn queries_of_a_handler_reach_a_service_despite_heartbeats() {
-    let summary = run("scope-queries", "get: 'http://localhost:8080/query', rate: 5/s", "");
-    assert_eq!(summary.scope.verdict_suffix(), " [reads only]");
-    assert_eq!(summary.verdict, Verdict::Passed);
-}
-
-/// A server that responds to GET with the body of the last POST. It also polls `app`.
-fn load_queue(_: &ProcessSpec) -> Result<Program, Diagnostics> {
-    Ok(Program::new(ProgramInfo::default(), |host: Host, _: Shutdown| serve_queue(host)))
-}
-
-async fn serve_queue(host: Host) -> io::Result<()> {
-    let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
-    let (net, url) = (host.net.clone(), HttpUrl::parse("http://app/").unwrap());
-    tokio::spawn(async move {
-        loop {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            let _ = send_once(&net, &url, &Default::default(), Duration::from_secs(1)).await;
-        }
-    });
-    let last = Arc::new(Mutex::new(String::new()));
-    let stored = last.clone();
-    let read = move || async move { last.lock().clone() };
-    let write = move |body: String| async move { *stored.lock() = body };
-    axum::serve(listener, Router::new().route("/", get(read).post(write))).await
-}
-
-#[test]
-fn consumer_is_reached_only_if_it_reads_a_written_value() {
-    let compose = "services: {app: {image: test/q, ports: ['8080:80']}, worker: {image: test/q}}";
-    for (body, is_reached) in [("order${id}", true), ("other${id}", false)] {
         let scenario = format!(
             "scenario: test
-system: {{compose: docker-compose.yml, use: {{test/q: queue}}}}
-clients:
-  - {{name: load, post: 'http://localhost:8080/', body: '{body}', rate: 5/s,
-      operation: {{f: add, value: 'order${{id}}'}}}}
-phases: [{{phase: writes, for: 2s}}]"
+system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: app}}}}
+clients: [{{name: load, {client}, rate: 5/s}}]
+phases: [{{phase: all, for: 2s, steps: [{step}]}}]"
         );
-        let files = [("docker-compose.yml", compose)];
-        let plan = valid_plan("scope-consumer", &scenario, &files, &[("queue", load_queue)]);
-        let scope = simulate(&plan, 1).summary.scope;
-        assert_eq!(scope.reached.contains("worker"), is_reached, "{scope:?}");
+        let files = [("docker-compose.yml", COMPOSE)];
+        let plan =
+            valid_plan("scope-traffic", &scenario, &files, &[("web", load), ("app", load_app)]);
+        assert_eq!(simulate(&plan, 1).summary.scope.verdict_suffix(), suffix, "{client} {step}");
     }
 }
 
 #[test]
-fn command_reaches_its_container_and_may_write() {
-    let (client, step) = (
-        "get: 'http://localhost:8080/', rate: 5/s",
-        "- {at: 1s, exec: {target: db, command: 'true'}}",
-    );
-    let scope = run("scope-command", client, step).scope;
-    assert!(scope.access == Some(Access::Unknown) && scope.reached.contains("db"), "{scope:?}");
+fn dns_queries_and_loopback_connections_are_not_traffic() {
+    fn load_local(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+        Ok(Program::new(ProgramInfo::default(), |host: Host, _: Shutdown| {
+            let (net, url) = (host.net.clone(), HttpUrl::parse("http://localhost/").unwrap());
+            async move {
+                tokio::spawn(async move {
+                    query(net.clone()).await; // its own name
+                    send_once(&net, &url, &Default::default(), Duration::from_secs(1)).await
+                });
+                serve(host).await
+            }
+        }))
+    }
+    let scenario = "scenario: test
+system: {compose: docker-compose.yml, use: {test/web: local, test/app: web}}
+clients: [{name: load, get: 'http://app/', rate: 5/s}]
+phases: [{phase: all, for: 2s}]";
+    let files = [("docker-compose.yml", COMPOSE)];
+    let plan = valid_plan("scope-local", scenario, &files, &[("web", load), ("local", load_local)]);
+    assert_eq!(simulate(&plan, 1).summary.scope.no_traffic, ["db".to_owned()].into());
 }
 
 /// A test command that requests each address in its arguments, and ignores the results.

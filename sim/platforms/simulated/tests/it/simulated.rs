@@ -246,8 +246,6 @@ phases: [{phase: all, for: 2s, steps: [scale: {two: 2}, kill: one], expect: {suc
 fn fault_after_the_last_expectation_needs_another_check() {
     for (rest, verdict) in [
         ("", Verdict::Inconclusive),
-        ("invariants: [reaches: {all: [one]}]", Verdict::Inconclusive),
-        ("invariants: [every-request-answered, reaches: {all: [one]}]", Verdict::Passed),
         ("invariants: [every-request-answered]", Verdict::Passed),
         ("  - {phase: later, for: 10ms, expect: {success: 100%}}", Verdict::Passed),
     ] {
@@ -633,14 +631,4 @@ fn cron_schedules_count_from_the_date_on_which_the_simulation_starts() {
     let day = Duration::from_secs(24 * 3600);
     assert_eq!(when.next(squall_kubernetes::DEFAULT_START_S, Duration::ZERO), Some(day));
     assert_eq!(squall_engine::Config::default().epoch, Duration::from_secs(1_735_689_600));
-}
-
-#[test]
-fn coverage_alone_does_not_pass_a_run_that_allows_ineffective_faults() {
-    let scenario = "
-allow_ineffective_faults: true
-clients: [{name: load, get: 'http://localhost:8080/', think_time: 100ms}]
-phases: [{phase: one, for: 2s, steps: [{at: 500ms, kill: one}]}]
-invariants: [reaches: {all: [one]}]";
-    assert_eq!(run_scenario("coverage", 1, scenario).summary.verdict, Verdict::Inconclusive);
 }
