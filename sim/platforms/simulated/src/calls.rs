@@ -5,6 +5,10 @@
 //! `100 Continue` is not a response. This runs on the simulation thread, so it must not consume
 //! entropy, as a `HashMap` does.
 //!
+//! A failpoint holds a message when it arrives at a container's socket. [`crate::call_log`] cannot
+//! be used for that: it sees a message only after it was read, and does not distinguish containers
+//! that share a network stack.
+//!
 //! | module | contents |
 //! |---|---|
 //! | `name` | names the requests of one connection |

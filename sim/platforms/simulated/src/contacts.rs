@@ -1,7 +1,8 @@
 //! Collects the contacts of hosts for the run record.
 //!
 //! The engine keeps only the latest contacts of a host, so they are copied whenever one of its
-//! processes exits. Failed lookups and shared volumes are added here.
+//! processes exits. Failed lookups and shared volumes are added here. Contacts include lost packets
+//! and listeners, which [`crate::call_log`] does not have.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,6 +13,7 @@ use squall_engine::Control;
 use squall_record::{Contact, ContactKind, Name, pod_name};
 use squall_runner::journal::Journal;
 
+use crate::host_table::HostTable;
 use crate::lookups::FailedLookups;
 
 /// The names that each pod or client looked up, and that never had an address.
@@ -19,14 +21,12 @@ pub(super) type UnknownNames = BTreeMap<Name, BTreeSet<String>>;
 
 pub(super) struct ContactLog {
     control: Control,
-    /// The containers and clients. Contacts with unregistered hosts, such as the name server, are
-    /// omitted.
-    names: BTreeMap<HostId, Name>,
-    /// The pods, Compose containers and clients that use each host's network stack.
+    hosts: HostTable,
+    /// The pods, Compose containers and clients that use each host's network stack. Contacts with
+    /// other hosts, such as the name server, are omitted.
     users: BTreeMap<HostId, Vec<Name>>,
     /// The servers outside the system that faults can affect. They appear only as peers.
-    servers: BTreeMap<HostId, Name>,
-    owners: BTreeMap<IpAddr, HostId>,
+    servers: BTreeSet<HostId>,
     /// The hosts to which each DNS name last resolved.
     resolved: BTreeMap<String, Vec<HostId>>,
     failed_lookups: BTreeMap<HostId, FailedLookups>,
@@ -36,41 +36,25 @@ pub(super) struct ContactLog {
 }
 
 impl ContactLog {
-    pub(super) fn new(control: Control) -> Self {
-        let (names, users, servers, owners, resolved, failed_lookups, volumes, collected) =
-            Default::default();
-        Self {
-            control,
-            names,
-            users,
-            servers,
-            owners,
-            resolved,
-            failed_lookups,
-            volumes,
-            collected,
-        }
+    pub(super) fn new(control: Control, hosts: HostTable) -> Self {
+        let (users, servers, resolved, failed_lookups, volumes, collected) = Default::default();
+        Self { control, hosts, users, servers, resolved, failed_lookups, volumes, collected }
     }
 
     /// Registers a host that uses the network stack of `network`, which may be itself.
-    pub(super) fn add_host(&mut self, host: HostId, name: &str, network: HostId) {
+    pub(super) fn add_host(&mut self, name: &str, network: HostId) {
         if pod_name(name) == name {
             self.users.entry(network).or_default().push(name.into());
         }
-        self.names.insert(host, name.into());
     }
 
-    pub(super) fn add_server(&mut self, host: HostId, name: &str) {
-        self.servers.insert(host, name.into());
-    }
-
-    pub(super) fn set_owner(&mut self, address: IpAddr, host: HostId) {
-        self.owners.insert(address, host);
+    pub(super) fn add_server(&mut self, host: HostId) {
+        self.servers.insert(host);
     }
 
     pub(super) fn set_name(&mut self, name: &str, addresses: &[IpAddr]) {
         if !addresses.is_empty() {
-            let hosts = addresses.iter().filter_map(|address| self.owners.get(address).copied());
+            let hosts = addresses.iter().filter_map(|address| self.hosts.owner(*address));
             self.resolved.insert(canonical(name), hosts.collect());
         }
     }
@@ -85,15 +69,15 @@ impl ContactLog {
 
     /// Records that a lookup of `name` failed. It is a contact if that name belonged to a container.
     pub(super) fn record_unknown_name(&mut self, client: IpAddr, name: &str, journal: &Journal) {
-        let Some(host) = self.owners.get(&client) else { return };
-        if self.failed_lookups.entry(*host).or_default().add(name) {
+        let Some(host) = self.hosts.owner(client) else { return };
+        if self.failed_lookups.entry(host).or_default().add(name) {
             let text = format!("the lookup of {name} failed: no such name");
-            for user in self.users.get(host).into_iter().flatten() {
+            for user in self.users.get(&host).into_iter().flatten() {
                 journal.record_unlogged_error(self.control.now(), user.as_str(), &text);
             }
         }
         for peer in self.resolved.get(&canonical(name)).into_iter().flatten() {
-            self.control.contacts.record(*host, *peer, ContactKind::Failure, self.control.now());
+            self.control.contacts.record(host, *peer, ContactKind::Failure, self.control.now());
         }
     }
 
@@ -114,16 +98,11 @@ impl ContactLog {
         let shared =
             shared.map(|hosts| ((hosts[0], ContactKind::SharedVolume), self.control.now()));
         for ((peer, kind), at) in self.control.contacts.latest(host).into_iter().chain(shared) {
-            let peers = match kind {
-                ContactKind::Listen | ContactKind::Unlisten => {
-                    self.names.get(&peer).map(std::slice::from_ref)
-                }
-                _ => {
-                    let server = self.servers.get(&peer).map(std::slice::from_ref);
-                    self.users.get(&peer).map(Vec::as_slice).or(server)
-                }
-            };
-            for peer in peers.into_iter().flatten() {
+            let is_single = matches!(kind, ContactKind::Listen | ContactKind::Unlisten)
+                || self.servers.contains(&peer);
+            let single = self.hosts.name(peer).filter(|_| is_single);
+            let users = self.users.get(&peer).filter(|_| !is_single);
+            for peer in single.iter().chain(users.into_iter().flatten()) {
                 let at_us = at.as_micros() as u64;
                 let hosts = self.users.get(&host).into_iter().flatten().cloned();
                 self.collected.extend(hosts.map(|host| Contact {

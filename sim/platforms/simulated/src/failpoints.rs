@@ -2,7 +2,6 @@
 //! the storage syscalls.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -13,6 +12,7 @@ use squall_engine::Control;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_guest::{EventHold, EventObserver, GuestEvent, SyscallEvent};
 use squall_host::{Mutex, pattern};
+use squall_record::Name;
 use squall_record::calls::STORAGE_SYSCALLS;
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{
@@ -24,6 +24,8 @@ use squall_scenario::Secrets;
 use squall_scenario::file::FailpointEvent;
 use tokio::sync::oneshot;
 
+use crate::host_table::HostTable;
+
 /// Maximum number of counted classes per host.
 const CLASSES_MAX: usize = 2_000;
 
@@ -32,7 +34,7 @@ pub(crate) trait FileObserver: Send + Sync {
     fn is_active(&self, now: Duration) -> bool;
 
     /// `host` is the owner of the writer's network stack.
-    fn record_write(&self, now: Duration, host: HostId, path: &str, data: &[u8]);
+    fn record_write(&self, now: Duration, host: Name, path: &str, data: &[u8]);
 }
 
 /// The failpoints and event counts of a run. Clones share their state.
@@ -44,8 +46,7 @@ struct TableState {
     armed: Vec<ArmedEntry>,
     /// The hosts that run a guest, which reports its own log lines.
     guests: BTreeSet<HostId>,
-    /// The current or last owner of each address's network stack.
-    owners: BTreeMap<IpAddr, HostId>,
+    hosts: HostTable,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
     /// Describes the first event of each counted class.
@@ -81,19 +82,20 @@ struct HostObserver {
 }
 
 impl FailpointTable {
-    pub(crate) fn new(options: &RunOptions, file_writes: Option<Arc<dyn FileObserver>>) -> Self {
+    pub(crate) fn new(
+        options: &RunOptions,
+        hosts: HostTable,
+        file_writes: Option<Arc<dyn FileObserver>>,
+    ) -> Self {
         let counts = options.event_counts.is_some().then(BTreeMap::new);
         let syscalls = options.syscalls.is_some().then(Vec::new);
         Self(Arc::new(Mutex::new(TableState {
+            hosts,
             counts,
             syscalls,
             file_writes,
             ..TableState::default()
         })))
-    }
-
-    pub(crate) fn set_owner(&self, address: IpAddr, host: HostId) {
-        self.0.lock().owners.insert(address, host);
     }
 
     pub(crate) fn is_guest(&self, host: HostId) -> bool {
@@ -211,8 +213,9 @@ impl EventObserver for HostObserver {
     }
 
     fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>) {
-        if let Some(observer) = &self.table.0.lock().file_writes {
-            observer.record_write(self.control.now(), self.network, path, &data());
+        let TableState { file_writes, hosts, .. } = &*self.table.0.lock();
+        if let Some((observer, host)) = file_writes.as_ref().zip(hosts.name(self.network)) {
+            observer.record_write(self.control.now(), host, path, &data());
         }
     }
 
@@ -284,7 +287,7 @@ impl TableState {
     /// Returns the host at the other end of a send.
     fn peer(&self, event: GuestEvent<'_>) -> Option<HostId> {
         let GuestEvent::Syscall(_, SyscallEvent::Send { peer, .. }) = event else { return None };
-        self.owners.get(&IpAddr::from(*peer.ip())).copied()
+        self.hosts.owner((*peer.ip()).into())
     }
 }
 

@@ -43,6 +43,12 @@ impl HostTable {
         self.0.lock().names.get(&host).cloned()
     }
 
+    /// Returns the container or client that has an address, or that had it last.
+    pub(crate) fn owner(&self, address: IpAddr) -> Option<HostId> {
+        let state = self.0.lock();
+        state.owners.get(&address).copied().filter(|host| state.networks.contains_key(host))
+    }
+
     /// Returns the name of the host that has an address, or that had it last.
     pub(crate) fn owner_name(&self, address: IpAddr) -> Option<Name> {
         let state = self.0.lock();
@@ -68,6 +74,11 @@ impl HostTable {
         let mut state = self.0.lock();
         state.names.insert(host, name.into());
         state.networks.insert(host, network);
+    }
+
+    /// Assigns an address immediately. The engine reports it only after the current task yields.
+    pub(crate) fn set_owner(&self, address: IpAddr, host: HostId) {
+        self.0.lock().owners.insert(address, host);
     }
 
     pub(crate) fn begin_command(&self, host: HostId) -> RunningCommand {

@@ -1,20 +1,16 @@
 //! Records the bytes of the plaintext HTTP/1 requests that commands send, and of their responses.
-//!
-//! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use squall_engine::HostId;
-use squall_engine::observe::{NetworkEvent, NetworkEventKind, SocketOperation};
+use squall_engine::observe::{NetworkEventKind, SocketOperation};
 use squall_host::Mutex;
 use squall_record::RunRecord;
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
 use crate::ContainerExec;
-use crate::host_table::HostTable;
+use crate::call_log::LoggedEvent;
 use crate::run::{RunHooks, run_plan};
 
 const EXCHANGES_MAX: usize = 1_000;
@@ -32,45 +28,26 @@ pub fn record_http(
     exec: ContainerExec,
     options: &RunOptions,
 ) -> Result<(RunRecord, Vec<RawExchange>), RunError> {
-    let log = Arc::new(Mutex::new(HttpLog::default()));
-    let (hosts, shared) = (log.lock().hosts.clone(), log.clone());
-    let observer = Box::new(move |event: &NetworkEvent<'_>| shared.lock().record(event));
-    let hooks = RunHooks { observer: Some(observer), hosts, ..RunHooks::default() };
+    let exchanges = Arc::new(Mutex::new(BTreeMap::new()));
+    let shared = exchanges.clone();
+    let observer = Box::new(move |event: &LoggedEvent<'_>| record(&mut shared.lock(), event));
+    let hooks = RunHooks { observer: Some(observer), ..RunHooks::default() };
     let record = run_plan(plan, exec, options, Arc::new(()), hooks)?;
-    Ok((record, std::mem::take(&mut log.lock().exchanges)))
+    Ok((record, std::mem::take(&mut *exchanges.lock()).into_values().collect()))
 }
 
-#[derive(Default)]
-struct HttpLog {
-    hosts: HostTable,
-    /// The index of each connection's current exchange, by host and by local and remote address.
-    connections: BTreeMap<(HostId, SocketAddr, SocketAddr), Option<usize>>,
-    exchanges: Vec<RawExchange>,
-}
-
-impl HttpLog {
-    fn record(&mut self, event: &NetworkEvent<'_>) {
-        let (call, data) = match event.what {
-            NetworkEventKind::Call(call) => (call, &[][..]),
-            NetworkEventKind::Payload(call, data) => (call, data),
-            _ => return,
-        };
-        let key = (event.host, call.local, call.remote);
-        if call.operation == SocketOperation::Connect && self.hosts.runs_command(event.host) {
-            self.connections.insert(key, None);
-        } else if call.operation == SocketOperation::Close {
-            self.connections.remove(&key);
-        }
-        let Some(current) = self.connections.get_mut(&key) else { return };
-        let is_write = call.operation == SocketOperation::Write;
-        let first_line = data.split(|byte| *byte == b'\r').next().unwrap_or_default();
-        if is_write && (first_line.ends_with(b" HTTP/1.1") || first_line.ends_with(b" HTTP/1.0")) {
-            *current = Some(self.exchanges.len()).filter(|index| *index < EXCHANGES_MAX);
-            self.exchanges.extend(current.map(|_| RawExchange::default()));
-        }
-        if let Some((request, response)) = current.map(|index| &mut self.exchanges[index]) {
-            let message = if is_write { request } else { response };
-            message.extend(data.iter().take(MESSAGE_BYTES_MAX - message.len()));
-        }
+/// Adds a payload to the exchange that has the id of its call.
+fn record(exchanges: &mut BTreeMap<u64, RawExchange>, event: &LoggedEvent<'_>) {
+    let NetworkEventKind::Payload(socket, data) = event.network.what else { return };
+    let Some(call) = event.call.filter(|call| event.is_caller && call.is_command) else { return };
+    let is_write = socket.operation == SocketOperation::Write;
+    let first_line = data.split(|byte| *byte == b'\r').next().unwrap_or_default();
+    let is_request = first_line.ends_with(b" HTTP/1.1") || first_line.ends_with(b" HTTP/1.0");
+    if is_write && is_request && exchanges.len() < EXCHANGES_MAX {
+        exchanges.entry(call.id).or_default();
+    }
+    if let Some((request, response)) = exchanges.get_mut(&call.id) {
+        let message = if is_write { request } else { response };
+        message.extend(data.iter().take(MESSAGE_BYTES_MAX - message.len()));
     }
 }

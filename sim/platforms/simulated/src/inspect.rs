@@ -19,7 +19,6 @@ use std::io::{self, BufWriter};
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
 use squall_record::causality::RunEvent;
 use squall_record::dump::{CoreFile, StackDump};
@@ -28,9 +27,9 @@ use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
+use crate::call_log::CallObserver;
 use crate::run::{RunHooks, run_plan};
 pub use cores::CoreRequest;
-use events::LostPackets;
 use guests::{GuestBreakpoint, StoppedGuest};
 use pcap::PacketCapture;
 
@@ -80,23 +79,21 @@ pub fn inspect(
     request: InspectionRequest,
 ) -> Result<Inspection, RunError> {
     let capture = request.capture.map(|file| PacketCapture::new(BufWriter::new(file)));
-    let capture = capture.map(|capture| Arc::new(Mutex::new(capture)));
-    let lost = Arc::new(Mutex::new(LostPackets::default()));
-    let (observed_capture, observed_lost) = (capture.clone(), lost.clone());
-    let observer: NetworkObserver = Box::new(move |event: &NetworkEvent<'_>| {
-        if let Some(capture) = &observed_capture {
-            capture.lock().record(event);
-        }
-        observed_lost.lock().record(event);
+    let observed = Arc::new(Mutex::new((capture, Vec::new())));
+    let shared = observed.clone();
+    let observer: CallObserver = Box::new(move |event| {
+        let (capture, lost_packets) = &mut *shared.lock();
+        capture.iter_mut().for_each(|capture| capture.record(event.network));
+        lost_packets.extend(events::lost_packet(event));
     });
     let state = Arc::new(Mutex::new(None));
     let breakpoint =
         request.guests.map(|request| GuestBreakpoint { request, result: state.clone() });
     let hooks = RunHooks { observer: Some(observer), breakpoint, ..RunHooks::default() };
     let record = run_plan(plan, exec, options, progress, hooks)?;
-    let capture = capture.map_or(Ok(()), |capture| capture.lock().finish());
+    let (capture, lost_packets) = std::mem::take(&mut *observed.lock());
+    let capture = capture.map_or(Ok(()), |mut capture| capture.finish());
     let guests = state.lock().take();
-    let lost_packets = std::mem::take(&mut lost.lock().events);
     Ok(Inspection { record, capture, guests, lost_packets })
 }
 

@@ -45,7 +45,7 @@ const BODY_BYTES_MAX: usize = 3 << 20;
 /// Starts the server and its Service, and returns its host.
 pub(crate) fn start(platform: &SimulatedPlatform, server: ApiServer) -> HostId {
     let (host, address) = platform.start_outside(HOST_NAME, |host| Box::pin(serve(host, server)));
-    platform.record_contacts_with(host, HOST_NAME);
+    platform.record_contacts_with(host);
     platform.balance(SERVICE_ADDRESS.into(), Some(vec![SocketAddr::new(address, PORT)]));
     platform.set_name(SERVICE_NAME, vec![(*SERVICE_ADDRESS.ip()).into()]);
     host

@@ -21,7 +21,8 @@
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `failpoints` | failpoints and event counts |
-//! | `calls` | the calls between containers, and the failpoints on them |
+//! | `call_log` | the connections and calls between hosts, for observers |
+//! | `calls` | the names of calls, and the failpoints on them |
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | tracing of requests and values |
 //! | `host_table` | the names, addresses and running commands of hosts |
@@ -39,6 +40,7 @@
 #[macro_use]
 extern crate squall_test_harness;
 
+mod call_log;
 mod calls;
 mod command_words;
 mod computation;

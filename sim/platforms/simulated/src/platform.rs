@@ -162,7 +162,8 @@ impl SimulatedPlatform {
         journal: Arc<Journal>,
         options: PlatformOptions,
     ) -> Self {
-        let contacts = Arc::new(Mutex::new(ContactLog::new(control.clone())));
+        let contacts =
+            Arc::new(Mutex::new(ContactLog::new(control.clone(), options.hosts.clone())));
         let (log, errors) = (contacts.clone(), journal.clone());
         let observer =
             move |client, name: &str| log.lock().record_unknown_name(client, name, &errors);
@@ -203,8 +204,8 @@ impl SimulatedPlatform {
 
     /// Records the contacts with a server outside the system, so that an exit can be attributed to
     /// a fault on the links to that server.
-    pub(super) fn record_contacts_with(&self, server: HostId, name: &str) {
-        self.contacts.lock().add_server(server, name);
+    pub(super) fn record_contacts_with(&self, server: HostId) {
+        self.contacts.lock().add_server(server);
     }
 
     /// Returns the host of a client, or of another host outside the system.

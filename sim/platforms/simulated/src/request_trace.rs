@@ -27,13 +27,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
 use squall_record::{RequestTrace, RunRecord};
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
+use crate::call_log::{CallObserver, LoggedEvent};
 use crate::failpoints::FileObserver;
 use crate::run::{RunHooks, run_plan};
 use capture::ObservedTraffic;
@@ -58,7 +58,7 @@ pub fn trace_requests(
     let spans = requests.iter().map(|index| exchange::capture_span(all_requests, *index));
     let traffic = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
     let observer = traffic.clone();
-    let observer = Box::new(move |event: &NetworkEvent<'_>| observer.lock().record(event));
+    let observer = Box::new(move |event: &LoggedEvent<'_>| observer.lock().record(event));
     replay(plan, exec, record, observer, None)?;
     let traffic = &*traffic.lock();
     let traces = requests.into_iter().map(|index| {
@@ -77,7 +77,7 @@ fn replay(
     plan: &ScenarioPlan,
     exec: ContainerExec,
     record: &RunRecord,
-    observer: NetworkObserver,
+    observer: CallObserver,
     file_writes: Option<Arc<dyn FileObserver>>,
 ) -> Result<(), RunError> {
     let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };

@@ -9,7 +9,7 @@ use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_container::dns::DnsCaching;
 use squall_container::hosts::HostId;
 use squall_container::{HostManager, SKIPPED};
-use squall_engine::observe::{NetworkEvent, NetworkEventKind, NetworkObserver};
+use squall_engine::observe::{NetworkEvent, NetworkEventKind};
 use squall_engine::{Config, LineStream, ProcessLine, SeededRandom, WrongPort};
 use squall_host::Mutex;
 use squall_host::output::MAIN_PROCESS;
@@ -24,6 +24,7 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::{Failpoint, Scenario};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
+use crate::call_log::{CallLog, CallObserver};
 use crate::calls::CallTracker;
 use crate::computation::Computations;
 use crate::failpoints::{FailpointTable, FileObserver};
@@ -77,9 +78,7 @@ pub fn run_unmasked(
 /// Optional additions to a run. Only a shell affects it.
 #[derive(Default)]
 pub(crate) struct RunHooks {
-    pub(crate) observer: Option<NetworkObserver>,
-    /// The run's hosts, which an observer may read.
-    pub(crate) hosts: HostTable,
+    pub(crate) observer: Option<CallObserver>,
     /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
     pub(crate) file_writes: Option<Arc<dyn FileObserver>>,
     pub(crate) breakpoint: Option<GuestBreakpoint>,
@@ -103,9 +102,9 @@ pub(crate) fn run_plan(
     exec: ContainerExec,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
-    RunHooks { observer, hosts, file_writes, breakpoint, shell }: RunHooks,
+    RunHooks { observer, file_writes, breakpoint, shell }: RunHooks,
 ) -> Result<RunRecord, RunError> {
-    let observers = Arc::new(RunObservers::new(plan, options, hosts, file_writes));
+    let observers = Arc::new(RunObservers::new(plan, options, file_writes));
     let journal = &observers.journal;
     let may_suspend = shell.is_some() || breakpoint.is_some();
     let config = observers.engine_config(plan, options, observer, may_suspend)?;
@@ -180,11 +179,11 @@ impl RunObservers {
     fn new(
         plan: &ScenarioPlan,
         options: &RunOptions,
-        hosts: HostTable,
         file_writes: Option<Arc<dyn FileObserver>>,
     ) -> Self {
         let scenario = &plan.scenario;
-        let failpoints = FailpointTable::new(options, file_writes);
+        let hosts = HostTable::default();
+        let failpoints = FailpointTable::new(options, hosts.clone(), file_writes);
         let mut triggers = scenario.steps().filter_map(|step| step.when.as_ref());
         // With the SDK, a command can request such a failpoint.
         let has_trigger = scenario.provides_sdk() || triggers.any(Failpoint::is_on_calls);
@@ -195,7 +194,7 @@ impl RunObservers {
             calls: (logs_calls || has_trigger)
                 .then(|| CallTracker::new(failpoints.clone(), logs_calls)),
             guest_requests: (options.records_guest_requests && scenario.clients.is_empty())
-                .then(|| Mutex::new(GuestRequests::new(hosts.clone(), failpoints.clone()))),
+                .then(|| Mutex::new(GuestRequests::new(failpoints.clone()))),
             failpoints,
             hosts,
             startup_times: Arc::new(StartupTimes::new(plan)),
@@ -208,7 +207,7 @@ impl RunObservers {
         self: &Arc<Self>,
         plan: &ScenarioPlan,
         options: &RunOptions,
-        mut observer: Option<NetworkObserver>,
+        mut observer: Option<CallObserver>,
         may_suspend: bool,
     ) -> Result<Config, RunError> {
         let default = Config::default();
@@ -219,6 +218,8 @@ impl RunObservers {
         let fraction = SeededRandom::new(options.seed, "calendar").below(1_000_000_000);
         let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
         let (for_network, for_lines, journal) = (self.clone(), self.clone(), self.journal.clone());
+        let mut call_log = (observer.is_some() || self.guest_requests.is_some())
+            .then(|| CallLog::new(self.hosts.clone(), observer.is_none()));
         Ok(Config {
             seed: options.seed,
             reseed: plan.branch.as_ref().map(|branch| (branch.name.at(), branch.name.seed)),
@@ -236,12 +237,15 @@ impl RunObservers {
             observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
                 for_network.hosts.record(event);
                 for_network.record_failed_connection(event);
-                if let Some(requests) = &for_network.guest_requests {
-                    requests.lock().record(event);
-                }
-                if let Some(observer) = &mut observer {
-                    observer(event);
-                }
+                let Some(log) = &mut call_log else { return };
+                log.record(event, |event| {
+                    if let Some(requests) = &for_network.guest_requests {
+                        requests.lock().record(event);
+                    }
+                    if let Some(observer) = &mut observer {
+                        observer(event);
+                    }
+                });
             })),
             tap: self.calls.as_ref().map(CallTracker::tap),
             preemptions: self.preemptions.clone(),

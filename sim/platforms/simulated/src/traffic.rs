@@ -1,22 +1,17 @@
 //! Observes which hosts send requests to which, and which hosts a request or a value reaches.
-//!
-//! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_engine::HostId;
-use squall_engine::observe::{
-    NetworkEvent, NetworkEventKind, NetworkObserver, PacketKind, SocketOperation,
-};
+use squall_engine::observe::{NetworkEventKind, PacketKind, SocketOperation};
 use squall_host::Mutex;
 use squall_record::{Name, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
 use crate::ContainerExec;
+use crate::call_log::{Call, CallObserver, LoggedEvent};
 use crate::failpoints::FileObserver;
 use crate::run::{RunHooks, run_plan};
 use crate::written::WrittenValues;
@@ -27,10 +22,6 @@ pub struct TrafficLog(Arc<Mutex<TrafficState>>);
 
 #[derive(Default)]
 struct TrafficState {
-    names: BTreeMap<HostId, Name>,
-    owners: BTreeMap<IpAddr, Name>,
-    /// The open connections, as the addresses of the initiator and of its peer.
-    connections: BTreeSet<(SocketAddr, SocketAddr)>,
     calls: BTreeSet<(Name, Name)>,
     servers: BTreeMap<Name, u64>,
     /// The origin of the current trace, followed by the hosts that it has reached.
@@ -59,9 +50,9 @@ impl TrafficLog {
         on_second: impl Fn(u64) + Send + 'static,
     ) -> Result<RunRecord, RunError> {
         let (state, mut last_s) = (self.0.clone(), None::<u64>);
-        let observer: NetworkObserver = Box::new(move |event| {
+        let observer: CallObserver = Box::new(move |event| {
             state.lock().record(event);
-            let now_s = event.at_ns / 1_000_000_000;
+            let now_s = event.network.at_ns / 1_000_000_000;
             if last_s.replace(now_s) != Some(now_s) {
                 on_second(now_s);
             }
@@ -109,58 +100,42 @@ impl FileObserver for TrafficLog {
         !self.0.lock().written.is_empty()
     }
 
-    fn record_write(&self, _: Duration, host: HostId, path: &str, data: &[u8]) {
-        self.0.lock().search(host, Some(path), data);
+    fn record_write(&self, _: Duration, host: Name, path: &str, data: &[u8]) {
+        self.0.lock().search(&host, Some(path), data);
     }
 }
 
 impl TrafficState {
-    fn search(&mut self, host: HostId, file: Option<&str>, data: &[u8]) {
-        let Some(name) = self.names.get(&host) else { return };
-        if self.trace.first() == Some(name) {
+    fn search(&mut self, host: &Name, file: Option<&str>, data: &[u8]) {
+        if self.trace.first() == Some(host) {
             self.written.add(data);
         } else if self.written.occur_in(data) {
-            self.holders.entry(name.clone()).or_default().extend(file.map(str::to_owned));
+            self.holders.entry(host.clone()).or_default().extend(file.map(str::to_owned));
         }
     }
 
-    fn record(&mut self, event: &NetworkEvent<'_>) {
-        self.last_event_ns = event.at_ns;
-        let packet = match &event.what {
-            NetworkEventKind::Address(name, address) => {
-                self.owners.insert(*address, (*name).into());
-                self.names.insert(event.host, (*name).into());
-                return;
+    fn record(&mut self, event: &LoggedEvent<'_>) {
+        self.last_event_ns = event.network.at_ns;
+        let Some(Call { caller, callee, .. }) = event.call else { return };
+        match event.network.what {
+            NetworkEventKind::Payload(socket, data)
+                if socket.operation == SocketOperation::Write =>
+            {
+                self.search(if event.is_caller { caller } else { callee }, None, data);
             }
-            NetworkEventKind::Payload(call, data) if call.operation == SocketOperation::Write => {
-                return self.search(event.host, None, data);
+            NetworkEventKind::Sent(packet) if packet.kind == PacketKind::SynAck => {
+                self.servers.entry(callee.clone()).or_insert(self.last_event_ns / 1_000);
             }
-            NetworkEventKind::Sent(packet) => packet,
-            _ => return,
-        };
-        let Some(from) = self.names.get(&event.host) else { return };
-        let connection = (packet.source, packet.target);
-        match packet.kind {
-            PacketKind::Syn => drop(self.connections.insert(connection)),
-            PacketKind::Data if self.connections.contains(&connection) => {}
-            PacketKind::SynAck => {
-                self.servers.entry(from.clone()).or_insert(event.at_ns / 1_000);
-                return;
+            NetworkEventKind::Sent(packet) if event.is_caller && caller != callee => {
+                if packet.kind == PacketKind::Data {
+                    self.calls.insert((caller.clone(), callee.clone()));
+                }
+                let is_request = matches!(packet.kind, PacketKind::Syn | PacketKind::Data);
+                if is_request && self.trace.contains(caller) && !self.trace.contains(callee) {
+                    self.trace.push(callee.clone());
+                }
             }
-            PacketKind::Fin | PacketKind::Reset => {
-                self.connections.remove(&connection);
-                return;
-            }
-            _ => return,
-        }
-        let Some(to) = self.owners.get(&packet.target.ip()).filter(|to| *to != from) else {
-            return;
-        };
-        if packet.kind == PacketKind::Data {
-            self.calls.insert((from.clone(), to.clone()));
-        }
-        if self.trace.contains(from) && !self.trace.contains(to) {
-            self.trace.push(to.clone());
+            _ => {}
         }
     }
 }

@@ -1,11 +1,12 @@
 //! Lists the faults, lost packets, preemptions, failed requests and log lines of a run.
 
-use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
-use squall_engine::observe::{NetworkEvent, NetworkEventKind, PacketKind};
+use squall_engine::observe::{NetworkEventKind, PacketKind};
 use squall_record::causality::{RunEvent, RunEventKind};
 use squall_record::{Name, RunRecord};
+
+use crate::call_log::LoggedEvent;
 
 /// Returns the events of a record and its lost packets, in time order.
 pub(super) fn list(record: &RunRecord, lost_packets: &[RunEvent]) -> Vec<RunEvent> {
@@ -36,40 +37,23 @@ pub(super) fn list(record: &RunRecord, lost_packets: &[RunEvent]) -> Vec<RunEven
     events
 }
 
-#[derive(Default)]
-pub(super) struct LostPackets {
-    owners: BTreeMap<IpAddr, Name>,
-    pub(super) events: Vec<RunEvent>,
-}
-
-impl LostPackets {
-    pub(super) fn record(&mut self, event: &NetworkEvent<'_>) {
-        match &event.what {
-            NetworkEventKind::Address(name, address) => {
-                self.owners.insert(*address, (*name).into());
-            }
-            NetworkEventKind::Lost(packet) => {
-                let (bytes, port) = (packet.data.len(), packet.target.port());
-                let what = match packet.kind {
-                    PacketKind::Data => format!("TCP segment of {bytes} bytes to port {port}"),
-                    PacketKind::Datagram => format!("datagram of {bytes} bytes to port {port}"),
-                    PacketKind::Syn => format!("SYN to port {port}"),
-                    PacketKind::SynAck => "SYN-ACK".to_owned(),
-                    PacketKind::Ack => "ACK".to_owned(),
-                    PacketKind::Fin => "FIN".to_owned(),
-                    PacketKind::Reset => "RST".to_owned(),
-                    PacketKind::PortUnreachable => "ICMP error".to_owned(),
-                    PacketKind::ArpRequest | PacketKind::ArpReply => "ARP packet".to_owned(),
-                };
-                let (host, peer) = (self.name(packet.source), self.name(packet.target));
-                let (at_us, text) = (event.at_ns / 1_000, format!("packet to {peer} lost: {what}"));
-                self.events.push(RunEvent { at_us, kind: RunEventKind::LostPacket, host, text });
-            }
-            _ => {}
-        }
-    }
-
-    fn name(&self, address: SocketAddr) -> Name {
-        self.owners.get(&address.ip()).cloned().unwrap_or_else(|| address.ip().to_string().into())
-    }
+/// Describes an event, if it is the loss of a packet.
+pub(super) fn lost_packet(event: &LoggedEvent<'_>) -> Option<RunEvent> {
+    let NetworkEventKind::Lost(packet) = event.network.what else { return None };
+    let (bytes, port) = (packet.data.len(), packet.target.port());
+    let what = match packet.kind {
+        PacketKind::Data => format!("TCP segment of {bytes} bytes to port {port}"),
+        PacketKind::Datagram => format!("datagram of {bytes} bytes to port {port}"),
+        PacketKind::Syn => format!("SYN to port {port}"),
+        PacketKind::SynAck => "SYN-ACK".to_owned(),
+        PacketKind::Ack => "ACK".to_owned(),
+        PacketKind::Fin => "FIN".to_owned(),
+        PacketKind::Reset => "RST".to_owned(),
+        PacketKind::PortUnreachable => "ICMP error".to_owned(),
+        PacketKind::ArpRequest | PacketKind::ArpReply => "ARP packet".to_owned(),
+    };
+    let name = |ip: IpAddr| event.hosts.owner_name(ip).unwrap_or_else(|| ip.to_string().into());
+    let (host, peer) = (name(packet.source.ip()), name(packet.target.ip()));
+    let (at_us, text) = (event.network.at_ns / 1_000, format!("packet to {peer} lost: {what}"));
+    Some(RunEvent { at_us, kind: RunEventKind::LostPacket, host, text })
 }

@@ -61,9 +61,8 @@ impl SimulatedPlatform {
         for (from, to) in &state.balanced {
             self.control.route(host, *from, Some(to.clone()));
         }
-        self.options.failpoints.set_owner(address, host);
-        self.contacts.lock().set_owner(address, host);
-        self.contacts.lock().add_host(host, &name, host);
+        self.options.hosts.set_owner(address, host);
+        self.contacts.lock().add_host(&name, host);
         self.options.hosts.add_host(host, &name, host);
         state.hosts.insert(host, HostState::new(&name, address, host));
         self.host_added.notify_one();
@@ -103,7 +102,7 @@ impl HostManager for SimulatedPlatform {
         };
         let joined = self.control.join(host, spec);
         self.options.hosts.add_host(joined, name, self.network_of(host));
-        self.contacts.lock().add_host(joined, name, self.network_of(host));
+        self.contacts.lock().add_host(name, self.network_of(host));
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
             state.hosts.insert(joined, HostState::new(name, address, host));
@@ -130,8 +129,7 @@ impl HostManager for SimulatedPlatform {
     fn set_address(&self, host: HostId, address: Ipv4Addr) {
         let address = address.into();
         self.control.set_address(host, address);
-        self.options.failpoints.set_owner(address, host);
-        self.contacts.lock().set_owner(address, host);
+        self.options.hosts.set_owner(address, host);
         self.change(host, |host| self.zone.set_place(address, host.attachment.clone()));
         for joined in self.lock().hosts.values_mut().filter(|other| other.network == host) {
             joined.address = address;

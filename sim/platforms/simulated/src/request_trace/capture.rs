@@ -1,41 +1,29 @@
-//! Captures network events for request tracing: all events while a selected request is in flight,
-//! plus address assignments and connection initiators for the whole run.
-//!
-//! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does. That
-//! would change the run.
+//! Captures the socket calls and the packets while a selected request is in flight.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
-use squall_engine::HostId;
-use squall_engine::observe::{
-    NetworkEvent, NetworkEventKind, PacketKind, SocketCall, SocketOperation, TracedPacket,
-};
-use squall_record::Name;
+use squall_engine::observe::{NetworkEventKind, PacketKind, SocketCall, TracedPacket};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::summary::{self, MessageSummary};
+use crate::call_log::{Call, LoggedEvent};
 use crate::host_table::DNS_PORT;
-
-/// Identifies a connection by the initiator's socket address and the peer's IP address.
-pub(super) type ObservedConnection = (SocketAddr, IpAddr);
 
 #[derive(Default)]
 pub(super) struct ObservedTraffic {
     /// The non-overlapping time spans in which all events are captured.
     spans: Vec<(u64, u64)>,
     pub(super) events: Vec<ObservedEvent>,
-    names: BTreeMap<HostId, Name>,
-    /// The owners of each address, with the time at which each acquired it.
-    owners: BTreeMap<IpAddr, Vec<(u64, Name)>>,
-    opened: BTreeSet<ObservedConnection>,
     /// The event index of each packet in flight, keyed by the packet's identity.
     in_flight: BTreeMap<(SocketAddr, SocketAddr, PacketKind, u64, u64), usize>,
 }
 
 pub(super) struct ObservedEvent {
     pub(super) at_us: u64,
-    pub(super) host: HostId,
+    pub(super) call: Option<Call>,
+    /// See [`LoggedEvent::is_caller`].
+    pub(super) is_caller: bool,
     pub(super) what: ObservedKind,
 }
 
@@ -68,33 +56,21 @@ impl ObservedTraffic {
         Self { spans: merged, ..Self::default() }
     }
 
-    pub(super) fn record(&mut self, event: &NetworkEvent<'_>) {
-        let at_us = event.at_ns / 1_000;
+    pub(super) fn record(&mut self, event: &LoggedEvent<'_>) {
+        let at_us = event.network.at_ns / 1_000;
         let after = self.spans.partition_point(|(from, _)| *from <= at_us);
         let is_kept = after > 0 && at_us <= self.spans[after - 1].1;
-        let what = match &event.what {
-            NetworkEventKind::Address(name, address) => {
-                let name = Name::from(*name);
-                let owners = self.owners.entry(*address).or_default();
-                owners.push((at_us, name.clone()));
-                self.names.insert(event.host, name);
-                return;
-            }
-            NetworkEventKind::Call(call) => {
-                if call.operation == SocketOperation::Connect {
-                    self.opened.insert((call.local, call.remote.ip()));
-                }
-                ObservedKind::Call(*call)
-            }
+        let what = match &event.network.what {
+            NetworkEventKind::Call(socket) if is_kept => ObservedKind::Call(*socket),
             NetworkEventKind::Sent(traced) | NetworkEventKind::Lost(traced) if is_kept => {
-                let is_lost = matches!(event.what, NetworkEventKind::Lost(_));
+                let is_lost = matches!(event.network.what, NetworkEventKind::Lost(_));
                 if is_lost && self.in_flight.remove(&key(traced)).is_some() {
                     return; // lost at the receiver; the send is already recorded
                 }
                 if !is_lost {
                     self.in_flight.insert(key(traced), self.events.len());
                 }
-                ObservedKind::Packet(self.packet(traced, at_us))
+                ObservedKind::Packet(CapturedPacket::new(traced, event.is_caller, at_us))
             }
             NetworkEventKind::Delivered(traced) => {
                 if let Some(index) = self.in_flight.remove(&key(traced))
@@ -104,17 +80,15 @@ impl ObservedTraffic {
                 }
                 return;
             }
-            NetworkEventKind::Sent(_)
-            | NetworkEventKind::Lost(_)
-            | NetworkEventKind::Payload(..) => return,
+            _ => return,
         };
-        if is_kept {
-            self.events.push(ObservedEvent { at_us, host: event.host, what });
-        }
+        let (call, is_caller) = (event.call.cloned(), event.is_caller);
+        self.events.push(ObservedEvent { at_us, call, is_caller, what });
     }
+}
 
-    fn packet(&self, traced: &TracedPacket<'_>, sent_us: u64) -> CapturedPacket {
-        let is_request = self.is_opened_by(traced.source, traced.target);
+impl CapturedPacket {
+    fn new(traced: &TracedPacket<'_>, is_request: bool, sent_us: u64) -> Self {
         let summary = match traced.kind {
             PacketKind::Data => Some(summary::summarize(traced.data, is_request)),
             // Datagrams are assumed to be DNS messages.
@@ -123,7 +97,7 @@ impl ObservedTraffic {
             }
             _ => None,
         };
-        CapturedPacket {
+        Self {
             source: traced.source,
             target: traced.target,
             kind: traced.kind,
@@ -131,26 +105,6 @@ impl ObservedTraffic {
             sent_us,
             arrived_us: None,
             summary,
-        }
-    }
-
-    /// Returns true if `local` initiated the connection to `remote`.
-    pub(super) fn is_opened_by(&self, local: SocketAddr, remote: SocketAddr) -> bool {
-        self.opened.contains(&(local, remote.ip()))
-    }
-
-    pub(super) fn name(&self, host: HostId) -> Name {
-        let name = self.names.get(&host).cloned();
-        name.unwrap_or_else(|| "?".into())
-    }
-
-    /// Returns the host that had `address` at `at_us`, or the address itself if no host did.
-    pub(super) fn owner(&self, address: IpAddr, at_us: u64) -> Name {
-        let owners = self.owners.get(&address).map_or(&[][..], Vec::as_slice);
-        let until = owners.partition_point(|(since_us, _)| *since_us <= at_us);
-        match owners.get(until.saturating_sub(1)) {
-            Some((_, name)) => name.clone(),
-            None => address.to_string().into(),
         }
     }
 }
@@ -167,7 +121,11 @@ fn key(traced: &TracedPacket<'_>) -> (SocketAddr, SocketAddr, PacketKind, u64, u
 
 #[cfg(test)]
 mod tests {
+    use squall_engine::HostId;
+    use squall_engine::observe::NetworkEvent;
+
     use super::*;
+    use crate::call_log::CallLog;
 
     #[test]
     fn simultaneous_datagrams_are_tracked_separately() {
@@ -182,8 +140,8 @@ mod tests {
             tcp: Default::default(),
         };
         let mut record = |at_ns, what| {
-            let host = HostId(1);
-            traffic.record(&NetworkEvent { at_ns, host, what });
+            let event = NetworkEvent { at_ns, host: HostId(1), what };
+            CallLog::default().record(&event, |event| traffic.record(event));
         };
         record(1_000, NetworkEventKind::Sent(traced(b"A")));
         record(1_000, NetworkEventKind::Sent(traced(b"AAAA")));

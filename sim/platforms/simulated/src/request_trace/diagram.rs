@@ -10,7 +10,8 @@ use squall_record::request_trace::{Message, TraceNote};
 use squall_record::{Name, RequestTrace, RunRecord};
 
 use super::capture::CapturedPacket;
-use super::exchange::{ExchangeEnd, TracedExchange};
+use super::exchange::TracedExchange;
+use crate::call_log::CallEnd;
 
 const MESSAGES_MAX: usize = 200;
 
@@ -78,7 +79,7 @@ fn visible_packets(exchange: &TracedExchange, until_us: u64) -> Vec<(&CapturedPa
     let packets = exchange.packets.iter();
     let packets = || packets.clone().filter(|packet| packet.sent_us <= until_us);
     let count = |kind| packets().filter(|packet| packet.kind == kind).count();
-    let has_response = matches!(exchange.end, Some((_, ExchangeEnd::Responded)));
+    let has_response = matches!(exchange.end, Some((_, CallEnd::Responded)));
     if exchange.is_dns()
         && has_response
         && exchange.is_success()
@@ -133,11 +134,11 @@ fn end_note(exchange: &TracedExchange, host: usize) -> Option<TraceNote> {
     let (at_us, end) = exchange.end?;
     let to = &exchange.to;
     let what = match end {
-        ExchangeEnd::Responded => return None,
-        ExchangeEnd::CallerExited => "process exited".to_owned(),
-        ExchangeEnd::ClosedByPeer => format!("{to} closed the connection"),
-        ExchangeEnd::ClosedByCaller => format!("closed the connection to {to}"),
-        ExchangeEnd::Failed(error) => format!("{to}: {error}"),
+        CallEnd::Responded => return None,
+        CallEnd::CallerExited => "process exited".to_owned(),
+        CallEnd::ClosedByPeer => format!("{to} closed the connection"),
+        CallEnd::ClosedByCaller => format!("closed the connection to {to}"),
+        CallEnd::Failed(error) => format!("{to}: {error}"),
     };
     Some(TraceNote { host, at_us, what })
 }

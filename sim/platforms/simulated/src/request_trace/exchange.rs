@@ -1,7 +1,6 @@
-//! Reconstructs request-response exchanges between hosts, and which exchange caused which.
+//! Determines which exchange caused which.
 //!
-//! An exchange starts when a host connects, or writes to a connection after reading the previous
-//! response. It ends with the response, an error or a close. The engine reports which task makes
+//! An exchange is a call from the call log, with its packets. The engine reports which task makes
 //! each socket call. A task that serves an exchange does so until it writes the response, so any
 //! exchange that it starts in between is certainly a child. If another task writes, such as the
 //! driver of a pooled connection, the most likely parent is the exchange for which the host has
@@ -9,17 +8,15 @@
 //! when the child ends.
 
 use std::collections::{BTreeMap, HashMap};
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 
 use squall_engine::observe::{PacketKind, SocketCall, SocketOperation};
 use squall_record::{Name, RequestRecord};
 use tokio::task;
 
-use super::capture::{
-    CapturedPacket, ObservedConnection, ObservedEvent, ObservedKind, ObservedTraffic,
-};
+use super::capture::{CapturedPacket, ObservedEvent, ObservedKind, ObservedTraffic};
 use super::summary::{MessageKind, MessageSummary};
+use crate::call_log::{Call, CallEnd};
 use crate::host_table::DNS_PORT;
 
 /// Maximum time for one task to hand work to another, unless the host is very busy.
@@ -55,7 +52,7 @@ pub(super) struct TracedExchange {
     /// True if the exchange reused an existing connection.
     pub(super) is_reused: bool,
     pub(super) started_us: u64,
-    pub(super) end: Option<(u64, ExchangeEnd)>,
+    pub(super) end: Option<(u64, CallEnd)>,
     pub(super) packets: Vec<CapturedPacket>,
     /// When the callee responded, closed the connection or exited.
     replied_us: Option<u64>,
@@ -64,18 +61,6 @@ pub(super) struct TracedExchange {
     has_acted: bool,
     /// The callee's task that reads the request.
     reader: Option<task::Id>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ExchangeEnd {
-    Responded,
-    /// The callee closed the connection without responding.
-    ClosedByPeer,
-    Failed(ErrorKind),
-    /// The caller closed the connection.
-    ClosedByCaller,
-    /// The caller's process exited.
-    CallerExited,
 }
 
 impl TracedExchange {
@@ -139,14 +124,14 @@ impl TracedExchange {
     pub(super) fn response(&self) -> Option<&MessageSummary> {
         let packets = self.packets.iter();
         let mut reverse = packets.filter(|packet| Some(packet.source) != self.caller);
-        reverse.find_map(|packet| packet.summary.as_ref())
+        reverse
+            .find_map(|packet| packet.summary.as_ref().filter(|it| it.kind != MessageKind::Interim))
     }
 
     /// Returns true if the exchange succeeded.
     pub(super) fn is_success(&self) -> bool {
         let is_error = self.response().is_some_and(|summary| summary.kind == MessageKind::Error);
-        self.is_termination()
-            || (matches!(self.end, Some((_, ExchangeEnd::Responded))) && !is_error)
+        self.is_termination() || (matches!(self.end, Some((_, CallEnd::Responded))) && !is_error)
     }
 
     fn is_in_progress(&self, at_us: u64) -> bool {
@@ -163,13 +148,7 @@ pub(super) fn build_tree(
 ) -> Vec<TracedExchange> {
     let traced = &requests[request];
     let (from_us, to_us) = capture_span(requests, request);
-    let mut scan = Scan {
-        traffic,
-        all: Vec::new(),
-        current: BTreeMap::new(),
-        last: HashMap::new(),
-        serving: BTreeMap::new(),
-    };
+    let mut scan = Scan::default();
     // Also track concurrent requests, so that their work is not attributed to this one.
     let concurrent = requests.iter().enumerate();
     let concurrent =
@@ -239,31 +218,44 @@ fn subtree(all: Vec<TracedExchange>, root: usize) -> Vec<TracedExchange> {
     tree
 }
 
-struct Scan<'a> {
-    traffic: &'a ObservedTraffic,
+#[derive(Default)]
+struct Scan {
     all: Vec<TracedExchange>,
-    /// The latest exchange on each connection.
-    current: BTreeMap<ObservedConnection, usize>,
+    /// The latest call on each connection, and the index of its exchange.
+    current: BTreeMap<u64, (Call, usize)>,
     /// The exchange that each task last worked on. Never iterated, so the order does not matter.
     last: HashMap<task::Id, Option<usize>>,
     /// The exchanges that each host has received and is not known to have completed.
     serving: BTreeMap<Name, Vec<usize>>,
 }
 
-impl Scan<'_> {
+impl Scan {
     fn on_event(&mut self, event: &ObservedEvent) {
-        let host = self.traffic.name(event.host);
+        let current = event.call.as_ref().and_then(|call| self.current.get(&call.connection));
+        let current = current.map(|(_, index)| *index);
         match &event.what {
-            ObservedKind::Call(call) => self.call(event.at_us, host, call),
+            ObservedKind::Call(socket) => {
+                let parent = match (&event.call, current) {
+                    (None, _) => None,
+                    (Some(call), _) if event.is_caller => {
+                        self.on_caller_call(event.at_us, call, socket)
+                    }
+                    (Some(call), Some(index)) => {
+                        self.on_callee_call(event.at_us, call.callee.clone(), index, socket);
+                        Some(index)
+                    }
+                    (Some(_), None) => return, // the exchange started before the captured span
+                };
+                if let Some(task) = socket.task {
+                    self.last.insert(task, parent);
+                }
+            }
             ObservedKind::Packet(packet) if packet.kind == PacketKind::ArpRequest => {
                 self.on_arp_request(packet)
             }
             ObservedKind::Packet(packet) => {
-                let forward = (packet.source, packet.target.ip());
-                let reverse = (packet.target, packet.source.ip());
-                let exchange = self.current.get(&forward).or_else(|| self.current.get(&reverse));
-                if let Some(index) = exchange {
-                    self.all[*index].packets.push(packet.clone());
+                if let Some(index) = current {
+                    self.all[index].packets.push(packet.clone());
                 }
             }
         }
@@ -272,30 +264,11 @@ impl Scan<'_> {
     /// Adds an ARP request to all open exchanges between its two addresses.
     fn on_arp_request(&mut self, packet: &CapturedPacket) {
         let ends = (packet.source.ip(), packet.target.ip());
-        for (connection, index) in &self.current {
+        for (call, index) in self.current.values() {
             let exchange = &mut self.all[*index];
-            if (connection.0.ip(), connection.1) == ends && exchange.end.is_none() {
+            if (call.client.ip(), call.server.ip()) == ends && exchange.end.is_none() {
                 exchange.packets.push(packet.clone());
             }
-        }
-    }
-
-    fn call(&mut self, at_us: u64, host: Name, call: &SocketCall) {
-        let (forward, reverse) = ((call.local, call.remote.ip()), (call.remote, call.local.ip()));
-        let is_callee = self.traffic.is_opened_by(call.remote, call.local)
-            || (!self.traffic.is_opened_by(call.local, call.remote)
-                && self.current.contains_key(&reverse));
-        let parent = if is_callee {
-            let Some(&index) = self.current.get(&reverse) else {
-                return; // the exchange started before the captured span
-            };
-            self.on_callee_call(at_us, host, index, call);
-            Some(index)
-        } else {
-            self.on_caller_call(at_us, host, forward, call)
-        };
-        if let Some(task) = call.task {
-            self.last.insert(task, parent);
         }
     }
 
@@ -318,55 +291,31 @@ impl Scan<'_> {
 
     /// Handles a socket call on the requesting host, and returns the parent exchange on whose
     /// behalf the call was made.
-    fn on_caller_call(
-        &mut self,
-        at_us: u64,
-        host: Name,
-        connection: ObservedConnection,
-        call: &SocketCall,
-    ) -> Option<usize> {
-        let current = self.current.get(&connection).copied();
-        let is_new = match (call.operation, current) {
-            (SocketOperation::Connect, _) | (SocketOperation::Write, None) => true,
-            (SocketOperation::Write, Some(index)) => self.all[index].end.is_some(),
-            _ => false,
-        };
-        if is_new {
-            let (parent, attribution) = self.find_parent(at_us, &host, call, current);
-            let to = match call.remote.ip() {
-                ip if ip.is_loopback() => host.clone(),
-                ip => self.traffic.owner(ip, at_us),
-            };
-            self.current.insert(connection, self.all.len());
+    fn on_caller_call(&mut self, at_us: u64, call: &Call, socket: &SocketCall) -> Option<usize> {
+        let current = self.current.get(&call.connection).map(|(call, index)| (call.id, *index));
+        if call.end.is_none() && current.is_none_or(|(id, _)| id != call.id) {
+            let previous = current.map(|(_, index)| index);
+            let (parent, attribution) = self.find_parent(at_us, &call.caller, socket, previous);
+            self.current.insert(call.connection, (call.clone(), self.all.len()));
             self.all.push(TracedExchange {
                 attribution,
-                caller: Some(call.local),
-                is_reused: call.operation == SocketOperation::Write,
-                ..TracedExchange::new(parent, (host, to), at_us)
+                caller: Some(call.client),
+                is_reused: socket.operation == SocketOperation::Write,
+                ..TracedExchange::new(parent, (call.caller.clone(), call.callee.clone()), at_us)
             });
             if let Some(parent) = parent {
                 self.all[parent].has_acted = true;
             }
             return parent;
         }
-        let exchange = &mut self.all[current?];
+        let exchange = &mut self.all[current?.1];
         let parent = exchange.parent;
-        let end = match call.operation {
-            SocketOperation::Read => ExchangeEnd::Responded,
-            SocketOperation::ReadEnd => ExchangeEnd::ClosedByPeer,
-            SocketOperation::Fail(error) => ExchangeEnd::Failed(error),
-            SocketOperation::Close if call.task.is_none() => ExchangeEnd::CallerExited,
-            SocketOperation::Close => ExchangeEnd::ClosedByCaller,
-            SocketOperation::Connect | SocketOperation::Accept | SocketOperation::Write => {
-                return parent;
-            }
-        };
-        if exchange.end.is_none() {
-            exchange.end = Some((at_us, end));
-            if let Some(parent) = parent {
-                self.all[parent].last_input_us = Some(at_us);
-                self.all[parent].has_acted = false;
-            }
+        if std::mem::replace(&mut exchange.end, call.end) != call.end
+            && call.end.is_some()
+            && let Some(parent) = parent
+        {
+            self.all[parent].last_input_us = Some(at_us);
+            self.all[parent].has_acted = false;
         }
         parent
     }

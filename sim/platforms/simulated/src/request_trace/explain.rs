@@ -6,9 +6,10 @@ use std::io::ErrorKind;
 use squall_container::images::haproxy::{ServerStateChange, server_state_change};
 use squall_record::{Event, Failure, HttpResult, RequestTrace, RunRecord};
 
-use super::exchange::{ExchangeEnd, TracedExchange};
+use super::exchange::TracedExchange;
 use super::fault::{MatchedFault, format_time, is_stopped, latest_active_fault};
 use super::summary::MessageKind;
+use crate::call_log::CallEnd;
 
 const REASONS_MAX: usize = 3;
 /// Maximum length in bytes of a quoted log line.
@@ -155,7 +156,7 @@ impl Analysis<'_> {
     /// or the response arrived but was not read.
     fn is_caused_by_caller(&self, exchange: &TracedExchange) -> bool {
         let is_unread = exchange.end.is_none() && exchange.has_response_arrived();
-        let has_exited = matches!(exchange.end, Some((_, ExchangeEnd::CallerExited)));
+        let has_exited = matches!(exchange.end, Some((_, CallEnd::CallerExited)));
         let until_us = self.end_us(exchange);
         let has_failed = !exchange.is_success();
         has_exited
@@ -175,7 +176,7 @@ impl Analysis<'_> {
         let packets = exchange.packets.iter();
         let lost = packets.filter(|packet| packet.arrived_us.is_none());
         let what = match exchange.end.map(|(_, end)| end) {
-            Some(ExchangeEnd::Responded) => match (exchange.response(), lost.count()) {
+            Some(CallEnd::Responded) => match (exchange.response(), lost.count()) {
                 (Some(summary), _) if summary.kind == MessageKind::Error => {
                     format!("returned {}", summary.text)
                 }
@@ -185,20 +186,15 @@ impl Analysis<'_> {
                     format!("responded after {duration}, because {lost} packets were lost")
                 }
             },
-            Some(ExchangeEnd::ClosedByPeer) => {
-                "closed the connection without a response".to_owned()
-            }
-            Some(ExchangeEnd::Failed(ErrorKind::ConnectionRefused)) => {
+            Some(CallEnd::ClosedByPeer) => "closed the connection without a response".to_owned(),
+            Some(CallEnd::Failed(ErrorKind::ConnectionRefused)) => {
                 "refused the connection".to_owned()
             }
-            Some(ExchangeEnd::Failed(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)) => {
+            Some(CallEnd::Failed(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)) => {
                 "reset the connection".to_owned()
             }
-            Some(ExchangeEnd::Failed(ErrorKind::HostUnreachable)) => "was unreachable".to_owned(),
-            Some(
-                ExchangeEnd::Failed(_) | ExchangeEnd::ClosedByCaller | ExchangeEnd::CallerExited,
-            )
-            | None => {
+            Some(CallEnd::Failed(ErrorKind::HostUnreachable)) => "was unreachable".to_owned(),
+            Some(CallEnd::Failed(_) | CallEnd::ClosedByCaller | CallEnd::CallerExited) | None => {
                 format!("did not respond within {duration}")
             }
         };
@@ -220,8 +216,8 @@ impl Analysis<'_> {
     /// active on other hosts. The callee may have reacted to such a fault earlier.
     fn extra_context(&self, exchange: &TracedExchange) -> String {
         let is_refusal = match exchange.end {
-            Some((_, ExchangeEnd::Responded)) => !exchange.is_success(),
-            Some((_, end)) => matches!(end, ExchangeEnd::ClosedByPeer | ExchangeEnd::Failed(_)),
+            Some((_, CallEnd::Responded)) => !exchange.is_success(),
+            Some((_, end)) => matches!(end, CallEnd::ClosedByPeer | CallEnd::Failed(_)),
             None => false,
         };
         if !is_refusal {

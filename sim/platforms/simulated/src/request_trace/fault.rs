@@ -7,7 +7,8 @@ use squall_record::{Fault, Name, RequestTrace, RunRecord, TimedEvent};
 
 use super::capture::CapturedPacket;
 use super::diagram::host_index;
-use super::exchange::{ExchangeEnd, TracedExchange};
+use super::exchange::TracedExchange;
+use crate::call_log::CallEnd;
 
 /// A packet that takes longer than this counts as delayed.
 const LATE_US: u64 = 5_000;
@@ -33,7 +34,7 @@ impl<'a> MatchedFault<'a> {
             packets.any(|packet| packet.arrived_us.is_none_or(|us| is_late(packet, us)));
         let is_reset = matches!(
             exchange.end,
-            Some((_, ExchangeEnd::Failed(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)))
+            Some((_, CallEnd::Failed(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)))
         );
         let has_link_effect = |timed: &TimedEvent| match timed.event.fault() {
             Some(Fault::Reset) => is_reset,
@@ -60,7 +61,7 @@ impl<'a> MatchedFault<'a> {
         // A reused connection may belong to a process that has since exited and been restarted.
         if matched.is_empty()
             && exchange.is_reused
-            && !matches!(exchange.end, Some((_, ExchangeEnd::Responded)))
+            && !matches!(exchange.end, Some((_, CallEnd::Responded)))
         {
             let mut ended =
                 until().filter(|(one, _)| one.event.ends_processes() && targets_host(one, to));

@@ -1,23 +1,20 @@
-//! Reconstructs the plaintext HTTP/1 requests of workloads from their socket calls.
+//! Reconstructs the plaintext HTTP/1 requests of workloads from the call log.
 //!
 //! A workload is a host that runs a command of the scenario, or a guest that never accepts a
 //! connection. The requests of servers appear in request traces instead. A request ends with the
-//! status line of its response. This runs on the simulation thread, so it must not consume entropy,
-//! as a `HashMap` does.
+//! status line of its response.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::net::SocketAddr;
 
 use squall_engine::HostId;
-use squall_engine::observe::{
-    NetworkEvent, NetworkEventKind, PacketKind, SocketCall, SocketOperation,
-};
+use squall_engine::observe::{NetworkEventKind, PacketKind, SocketCall, SocketOperation};
 use squall_record::{Failure, HttpExchange, HttpResult, Name, RequestRecord, RunRecord};
 
 use super::summary::{self, StartLine};
+use crate::call_log::{Call, CallEnd, LoggedEvent};
 use crate::failpoints::FailpointTable;
-use crate::host_table::{DNS_PORT, HostTable};
+use crate::host_table::DNS_PORT;
 
 /// Maximum number of requests whose method and URL are recorded.
 const EXCHANGES_MAX: usize = 10_000;
@@ -25,27 +22,22 @@ const EXCHANGES_MAX: usize = 10_000;
 /// The number of bytes of a request that are searched for its `Host` header.
 const HEAD_BYTES_MAX: usize = 4096;
 
+#[derive(Default)]
 pub(crate) struct GuestRequests {
-    hosts: HostTable,
     failpoints: FailpointTable,
-    names: BTreeMap<HostId, Name>,
     servers: BTreeSet<HostId>,
-    /// The connections that may carry HTTP, by host and by local and remote address.
-    connections: BTreeMap<(HostId, SocketAddr, SocketAddr), Connection>,
     attempts: Vec<Attempt>,
+    /// The index of each attempt in progress, by the id of its call.
+    pending: BTreeMap<u64, usize>,
     /// Where each host sent HTTP. A failure to connect or resolve counts only for these.
     destinations: BTreeSet<(HostId, Destination)>,
 }
 
-struct Connection {
-    is_established: bool,
-    /// The index of the attempt in progress.
-    attempt: Option<usize>,
-}
-
 struct Attempt {
     host: HostId,
+    client: Name,
     is_command: bool,
+    is_connecting: bool,
     destination: Destination,
     /// The method and URL, once the request has been written.
     request: Option<(String, String)>,
@@ -60,30 +52,35 @@ enum Destination {
 }
 
 impl GuestRequests {
-    pub(crate) fn new(hosts: HostTable, failpoints: FailpointTable) -> Self {
-        let (names, servers, connections, attempts, destinations) = Default::default();
-        Self { hosts, failpoints, names, servers, connections, attempts, destinations }
+    pub(crate) fn new(failpoints: FailpointTable) -> Self {
+        Self { failpoints, ..Self::default() }
     }
 
-    pub(crate) fn record(&mut self, event: &NetworkEvent<'_>) {
-        let (host, at_us) = (event.host, event.at_ns / 1_000);
-        match &event.what {
-            NetworkEventKind::Address(name, _) => _ = self.names.insert(host, Name::from(*name)),
-            NetworkEventKind::Call(call) => self.on_call(host, call, at_us),
-            NetworkEventKind::Payload(call, data) => self.on_payload(host, call, data, at_us),
-            NetworkEventKind::Delivered(packet) if packet.kind == PacketKind::SynAck => {
-                if let Some(it) = self.connections.get_mut(&(host, packet.target, packet.source)) {
-                    it.is_established = true;
+    pub(crate) fn record(&mut self, event: &LoggedEvent<'_>) {
+        match (&event.network.what, event.call) {
+            (NetworkEventKind::Call(socket), _) if socket.operation == SocketOperation::Accept => {
+                self.servers.insert(event.network.host);
+            }
+            (NetworkEventKind::Call(socket), Some(call)) if event.is_caller => {
+                self.on_socket_call(event, call, socket);
+            }
+            (NetworkEventKind::Payload(socket, data), Some(call)) if event.is_caller => {
+                self.on_payload(event, call, socket.operation == SocketOperation::Write, data);
+            }
+            (NetworkEventKind::Delivered(packet), Some(call))
+                if packet.kind == PacketKind::SynAck =>
+            {
+                if let Some(index) = self.pending.get(&call.id) {
+                    self.attempts[*index].is_connecting = false;
                 }
             }
-            NetworkEventKind::Delivered(packet)
+            (NetworkEventKind::Delivered(packet), _)
                 if packet.kind == PacketKind::Datagram && packet.source.port() == DNS_PORT =>
             {
                 if let Some(name) = summary::unknown_address(packet.data)
-                    && let Some(index) = self.begin(host, Destination::Name(name), at_us)
+                    && let Some(attempt) = self.begin(event, Destination::Name(name))
                 {
-                    self.attempts[index].end =
-                        Some((at_us, HttpResult::Failure(Failure::NoSuchName)));
+                    attempt.end = Some((attempt.sent_us, HttpResult::Failure(Failure::NoSuchName)));
                 }
             }
             _ => {}
@@ -98,20 +95,16 @@ impl GuestRequests {
         }
         // The simulated handshake continues after a guest has closed its socket. Commands have ended.
         let end = (record.summary.virtual_ms * 1_000, HttpResult::Failure(Failure::Timeout));
-        let connecting = self.connections.values().filter(|it| !it.is_established);
-        for index in connecting.filter_map(|it| it.attempt) {
-            let attempt = &mut self.attempts[index];
+        for attempt in self.attempts.iter_mut().filter(|it| it.is_connecting) {
             attempt.end = Some(end).filter(|end| attempt.is_command && end.0 > attempt.sent_us);
         }
-        for Attempt { host, is_command, destination, request, sent_us, end } in &self.attempts {
+        for Attempt { host, client, is_command, destination, request, sent_us, end, .. } in
+            &self.attempts
+        {
             let is_workload = *is_command || !self.servers.contains(host);
             let is_request =
                 is_workload && self.destinations.contains(&(*host, destination.clone()));
-            let Some(((ended_us, outcome), client)) =
-                end.zip(self.names.get(host)).filter(|_| is_request)
-            else {
-                continue;
-            };
+            let Some((ended_us, outcome)) = end.filter(|_| is_request) else { continue };
             if let Some((method, url)) = request.clone()
                 && records_exchanges
                 && record.exchanges.len() < EXCHANGES_MAX
@@ -131,98 +124,85 @@ impl GuestRequests {
         squall_scenario::mask_credentials(&mut record.exchanges);
     }
 
-    /// Adds an attempt and returns its index, if the host may be a workload.
-    fn begin(&mut self, host: HostId, destination: Destination, sent_us: u64) -> Option<usize> {
-        let is_command = self.hosts.runs_command(host);
+    /// Adds an attempt, if the host of the event may be a workload.
+    fn begin(&mut self, event: &LoggedEvent<'_>, destination: Destination) -> Option<&mut Attempt> {
+        let (host, sent_us) = (event.network.host, event.network.at_ns / 1_000);
+        let call = event.call.filter(|_| matches!(destination, Destination::Port(_)));
+        let is_command = call.is_none_or(|it| it.is_command) && event.hosts.runs_command(host);
         if !is_command && (self.servers.contains(&host) || !self.failpoints.is_guest(host)) {
             return None;
         }
-        self.attempts.push(Attempt {
-            host,
-            is_command,
-            destination,
-            request: None,
-            sent_us,
-            end: None,
-        });
-        Some(self.attempts.len() - 1)
+        let client = event.hosts.name(host)?;
+        if let Some(call) = call {
+            self.pending.insert(call.id, self.attempts.len());
+        }
+        let (is_connecting, request, end) = (false, None, None);
+        let attempt =
+            Attempt { host, client, is_command, is_connecting, destination, request, sent_us, end };
+        self.attempts.push(attempt);
+        self.attempts.last_mut()
     }
 
-    fn on_call(&mut self, host: HostId, call: &SocketCall, at_us: u64) {
-        let key = (host, call.local, call.remote);
-        let failure = match call.operation {
-            SocketOperation::Read | SocketOperation::Write => return,
-            SocketOperation::Accept => {
-                self.servers.insert(host);
-                return;
-            }
-            SocketOperation::Connect => {
-                let attempt = self.begin(host, Destination::Port(call.remote.port()), at_us);
-                if attempt.is_some() {
-                    self.connections.insert(key, Connection { is_established: false, attempt });
-                }
-                return;
-            }
-            SocketOperation::ReadEnd => Failure::Closed,
-            // A close without a task is the exit of the process.
-            SocketOperation::Close if call.task.is_some() => Failure::Timeout,
-            SocketOperation::Fail(ErrorKind::ConnectionRefused) => Failure::Refused,
-            SocketOperation::Fail(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe) => {
-                Failure::Reset
-            }
-            SocketOperation::Fail(ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable) => {
-                Failure::Unreachable
-            }
-            SocketOperation::Fail(ErrorKind::TimedOut) => Failure::GaveUp,
-            SocketOperation::Close | SocketOperation::Fail(_) => Failure::Other,
-        };
-        if let Some(Connection { is_established, attempt: Some(index) }) =
-            self.connections.remove(&key)
+    fn on_socket_call(&mut self, event: &LoggedEvent<'_>, call: &Call, socket: &SocketCall) {
+        if socket.operation == SocketOperation::Connect
+            && let Some(attempt) = self.begin(event, Destination::Port(call.server.port()))
         {
-            let attempt = &mut self.attempts[index];
-            // Clients try each address of `localhost` in turn.
-            if attempt.request.is_some() || !(is_established || call.remote.ip().is_loopback()) {
-                attempt.end = Some((at_us, HttpResult::Failure(failure)));
-            }
+            attempt.is_connecting = true;
+        }
+        let Some(failure) = CallEnd::of(socket).and_then(failure) else { return };
+        let Some(index) = self.pending.remove(&call.id) else { return };
+        let attempt = &mut self.attempts[index];
+        let was_connecting = std::mem::take(&mut attempt.is_connecting);
+        // Clients try each address of `localhost` in turn.
+        if attempt.request.is_some() || (was_connecting && !call.server.ip().is_loopback()) {
+            attempt.end = Some((event.network.at_ns / 1_000, HttpResult::Failure(failure)));
         }
     }
 
-    fn on_payload(&mut self, host: HostId, call: &SocketCall, data: &[u8], at_us: u64) {
-        let key = (host, call.local, call.remote);
-        let Some(mut current) = self.connections.get(&key).map(|it| it.attempt) else { return };
-        let is_sent = current.is_some_and(|index| self.attempts[index].request.is_some());
-        let is_write = call.operation == SocketOperation::Write;
-        match (StartLine::parse(data), current) {
+    fn on_payload(&mut self, event: &LoggedEvent<'_>, call: &Call, is_write: bool, data: &[u8]) {
+        let (host, port) = (event.network.host, Destination::Port(call.server.port()));
+        let mut pending = self.pending.get(&call.id).map(|index| &mut self.attempts[*index]);
+        // Only the first call on a connection can show that a port serves HTTP.
+        if pending.is_none() && !(is_write && self.destinations.contains(&(host, port.clone()))) {
+            return;
+        }
+        let is_sent = pending.as_ref().is_some_and(|attempt| attempt.request.is_some());
+        match (StartLine::parse(data), &mut pending) {
             (Some(StartLine::Request(line)), _) if is_write && !is_sent => {
-                let (port, authority) = (Destination::Port(call.remote.port()), authority(data));
-                current = current.or_else(|| self.begin(host, port.clone(), at_us));
-                if let Some((index, (method, path))) = current.zip(line.split_once(' ')) {
-                    let origin = if path.starts_with('/') {
-                        format!("http://{authority}")
-                    } else {
-                        String::new()
-                    };
-                    self.attempts[index].request = Some((method.to_owned(), origin + path));
+                let authority = authority(data);
+                let attempt =
+                    if pending.is_some() { pending } else { self.begin(event, port.clone()) };
+                if let Some((attempt, (method, path))) = attempt.zip(line.split_once(' ')) {
+                    let origin = path.starts_with('/').then(|| format!("http://{authority}"));
+                    attempt.request = Some((method.to_owned(), origin.unwrap_or_default() + path));
                 }
-                let name =
-                    Destination::Name(authority.split(':').next().unwrap_or_default().to_owned());
-                self.destinations.extend([(host, port), (host, name)]);
+                let name = authority.split(':').next().unwrap_or_default().to_owned();
+                self.destinations.extend([(host, port), (host, Destination::Name(name))]);
             }
             // Other 1xx responses are followed by the final one.
-            (Some(StartLine::Status(status @ (101 | 200..))), Some(index)) if !is_write => {
-                self.attempts[index].end = Some((at_us, HttpResult::Status(status)));
-                current = None;
+            (Some(StartLine::Status(status @ (101 | 200..))), Some(attempt)) if !is_write => {
+                attempt.end = Some((event.network.at_ns / 1_000, HttpResult::Status(status)));
+                self.pending.remove(&call.id);
             }
             // The first data on the connection belongs to another protocol.
-            (_, Some(_)) if !is_sent => {
-                self.connections.remove(&key);
-            }
+            _ if !is_sent => _ = self.pending.remove(&call.id),
             _ => {}
         }
-        if let Some(connection) = self.connections.get_mut(&key) {
-            connection.attempt = current;
-        }
     }
+}
+
+fn failure(end: CallEnd) -> Option<Failure> {
+    use ErrorKind::{BrokenPipe, ConnectionReset, HostUnreachable, NetworkUnreachable};
+    Some(match end {
+        CallEnd::Responded => return None,
+        CallEnd::ClosedByPeer => Failure::Closed,
+        CallEnd::ClosedByCaller => Failure::Timeout,
+        CallEnd::Failed(ErrorKind::ConnectionRefused) => Failure::Refused,
+        CallEnd::Failed(ConnectionReset | BrokenPipe) => Failure::Reset,
+        CallEnd::Failed(HostUnreachable | NetworkUnreachable) => Failure::Unreachable,
+        CallEnd::Failed(ErrorKind::TimedOut) => Failure::GaveUp,
+        CallEnd::Failed(_) | CallEnd::CallerExited => Failure::Other,
+    })
 }
 
 /// Returns the value of a request's `Host` header, in lower case.

@@ -19,6 +19,8 @@ pub(super) struct MessageSummary {
 pub(super) enum MessageKind {
     Normal,
     Error,
+    /// A `100 Continue`, which precedes the final response.
+    Interim,
     /// A termination message, which expects no response.
     Termination,
 }
@@ -44,6 +46,7 @@ pub(super) fn summarize(data: &[u8], is_request: bool) -> MessageSummary {
 fn http(data: &[u8]) -> Option<MessageSummary> {
     Some(match StartLine::parse(data)? {
         StartLine::Request(request) => MessageSummary::normal(request),
+        StartLine::Status(100) => MessageSummary::new("HTTP 100", MessageKind::Interim),
         StartLine::Status(status) => {
             MessageSummary::new(format!("HTTP {status}"), error_if(status >= 500))
         }

@@ -15,7 +15,6 @@ mod trail;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use squall_engine::observe::NetworkEvent;
 use squall_record::untrusted::one_line;
 use squall_record::{
     AnomalyKind, FaultEffects, Operation, Outcome, RequestTrace, RunRecord, ValueTrace,
@@ -24,6 +23,7 @@ use squall_runner::RunError;
 use squall_scenario::ScenarioPlan;
 
 use crate::ContainerExec;
+use crate::call_log::LoggedEvent;
 use cause::TracedValue;
 use needle::{Needle, plain};
 use search::ValueSearch;
@@ -51,7 +51,7 @@ pub fn trace_values(
     let search = Arc::new(ValueSearch::new(needles, from_us.unwrap_or_default()));
     if from_us.is_some() {
         let observed = search.clone();
-        let observer = Box::new(move |event: &NetworkEvent<'_>| observed.record(event));
+        let observer = Box::new(move |event: &LoggedEvent<'_>| observed.record(event));
         super::replay(plan, exec, record, observer, Some(search.clone()))?;
     }
     let (effects, found) = (FaultEffects::new(record), search.finish());

@@ -1,19 +1,15 @@
 //! Finds values in the data that hosts exchange over TCP, and that guests write to files.
-//!
-//! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::time::Duration;
 
-use squall_engine::HostId;
-use squall_engine::observe::{NetworkEvent, NetworkEventKind, SocketCall, SocketOperation};
+use squall_engine::observe::{NetworkEventKind, SocketOperation};
 use squall_host::Mutex;
 use squall_record::Name;
 
 use super::needle::Needle;
+use crate::call_log::{Call, LoggedEvent};
 use crate::failpoints::FileObserver;
-use crate::request_trace::capture::{ObservedConnection, ObservedTraffic};
 
 /// The search for several values, each keyed by the index of its write.
 pub(super) struct ValueSearch {
@@ -27,8 +23,8 @@ pub(super) struct Occurrences {
     pub(super) needle: Needle,
     pub(super) messages: Vec<SocketMessage>,
     pub(super) files: Vec<FileWrite>,
-    /// The latest message on each socket, by its local and remote address.
-    sockets: BTreeMap<(SocketAddr, SocketAddr), MessageScan>,
+    /// The latest message on each socket, by its connection and whether it is the caller's.
+    sockets: BTreeMap<(u64, bool), MessageScan>,
 }
 
 /// A message at one of its sockets: the data that a host writes between two reads, or the reverse.
@@ -39,7 +35,7 @@ pub(super) struct SocketMessage {
     pub(super) at_us: u64,
     pub(super) host: Name,
     pub(super) peer: Name,
-    pub(super) connection: ObservedConnection,
+    pub(super) connection: u64,
     pub(super) is_write: bool,
     /// Whether the sender initiated the connection.
     pub(super) is_request: bool,
@@ -56,8 +52,6 @@ pub(super) struct FileWrite {
 }
 
 struct SearchState {
-    /// Retains only names, addresses and the initiators of connections.
-    hosts: ObservedTraffic,
     values: BTreeMap<usize, Occurrences>,
     payloads: u64,
 }
@@ -81,22 +75,20 @@ impl ValueSearch {
             let (messages, files, sockets) = Default::default();
             (index, Occurrences { needle, messages, files, sockets })
         });
-        let state = SearchState {
-            hosts: ObservedTraffic::default(),
-            values: values.collect(),
-            payloads: 0,
-        };
+        let state = SearchState { values: values.collect(), payloads: 0 };
         Self { from: Duration::from_micros(from_us), state: Mutex::new(state) }
     }
 
-    pub(super) fn record(&self, event: &NetworkEvent<'_>) {
+    pub(super) fn record(&self, event: &LoggedEvent<'_>) {
         let state = &mut *self.state.lock();
-        state.hosts.record(event);
-        match &event.what {
-            NetworkEventKind::Payload(call, data) => state.scan(event, call, data),
-            NetworkEventKind::Call(call) if call.operation == SocketOperation::Close => {
+        let Some(call) = event.call else { return };
+        match event.network.what {
+            NetworkEventKind::Payload(socket, data) if call.caller != call.callee => {
+                state.scan(event, call, socket.operation == SocketOperation::Write, data);
+            }
+            NetworkEventKind::Call(socket) if socket.operation == SocketOperation::Close => {
                 for value in state.values.values_mut() {
-                    let scan = value.sockets.remove(&(call.local, call.remote));
+                    let scan = value.sockets.remove(&(call.connection, event.is_caller));
                     value.messages.extend(scan.and_then(|scan| scan.pending));
                 }
             }
@@ -121,38 +113,36 @@ impl FileObserver for ValueSearch {
         self.from <= now
     }
 
-    fn record_write(&self, now: Duration, host: HostId, path: &str, data: &[u8]) {
-        let SearchState { hosts, values, .. } = &mut *self.state.lock();
+    fn record_write(&self, now: Duration, host: Name, path: &str, data: &[u8]) {
+        let SearchState { values, .. } = &mut *self.state.lock();
         for value in values.values_mut().filter(|value| value.needle.find(data, 0).is_some()) {
-            let (at_us, host) = (now.as_micros() as u64, hosts.name(host));
+            let (at_us, host) = (now.as_micros() as u64, host.clone());
             value.files.push(FileWrite { at_us, host, path: path.to_owned() });
         }
     }
 }
 
 impl SearchState {
-    fn scan(&mut self, event: &NetworkEvent<'_>, call: &SocketCall, data: &[u8]) {
-        let (at_us, local, remote) = (event.at_ns / 1_000, call.local, call.remote);
-        let (host, peer) = (self.hosts.name(event.host), self.hosts.owner(remote.ip(), at_us));
-        if remote.ip().is_loopback() || host == peer {
-            return;
-        }
+    fn scan(&mut self, event: &LoggedEvent<'_>, call: &Call, is_write: bool, data: &[u8]) {
         self.payloads += 1;
-        let is_initiator = self.hosts.is_opened_by(local, remote);
-        let is_write = call.operation == SocketOperation::Write;
+        let (caller, callee) = (call.caller.clone(), call.callee.clone());
+        let (host, peer) = if event.is_caller { (caller, callee) } else { (callee, caller) };
         let message = SocketMessage {
             order: self.payloads,
-            at_us,
+            at_us: event.network.at_ns / 1_000,
             host,
             peer,
-            connection: if is_initiator { (local, remote.ip()) } else { (remote, local.ip()) },
+            connection: call.connection,
             is_write,
-            is_request: is_initiator == is_write,
+            is_request: event.is_caller == is_write,
             previous_us: 0,
             follows_match: false,
         };
         for Occurrences { needle, messages, sockets, .. } in self.values.values_mut() {
-            sockets.entry((local, remote)).or_default().add(needle, &message, data, messages);
+            sockets
+                .entry((call.connection, event.is_caller))
+                .or_default()
+                .add(needle, &message, data, messages);
         }
     }
 }
@@ -196,16 +186,24 @@ impl MessageScan {
 
 #[cfg(test)]
 mod tests {
+    use squall_engine::HostId;
+    use squall_engine::observe::{NetworkEvent, SocketCall};
+
     use super::*;
+    use crate::call_log::CallLog;
 
     /// Returns the number of messages that contain `value`, if a host writes these payloads.
     fn count(value: &str, payloads: &[&str]) -> usize {
         let search = ValueSearch::new([(0, Needle::from_text(value.to_owned()))].into(), 0);
         let (local, remote) = ("10.0.0.1:4000".parse().unwrap(), "10.0.0.2:80".parse().unwrap());
-        let call = SocketCall { task: None, local, remote, operation: SocketOperation::Write };
-        for payload in payloads {
-            let what = NetworkEventKind::Payload(call, payload.as_bytes());
-            search.record(&NetworkEvent { at_ns: 0, host: HostId(1), what });
+        let socket = |operation| SocketCall { task: None, local, remote, operation };
+        let write = socket(SocketOperation::Write);
+        let writes = payloads.iter().map(|data| NetworkEventKind::Payload(write, data.as_bytes()));
+        let mut log = CallLog::default();
+        for what in
+            [NetworkEventKind::Call(socket(SocketOperation::Connect))].into_iter().chain(writes)
+        {
+            log.record(&NetworkEvent { at_ns: 0, host: HostId(1), what }, |it| search.record(it));
         }
         search.finish()[&0].messages.len()
     }
