@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ArgGroup;
-use squall_platform_simulated::{Inspection, InspectionRequest};
+use squall_inspect::{Inspection, InspectionRequest};
 use squall_record::untrusted::printable;
 use squall_record::{PlatformKind, RunRecord, Signature};
 use squall_testbed::PlannedRun;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use squall_platform_simulated::TrafficLog;
+use squall_inspect::TrafficLog;
 use squall_record::{Event, Log, Name, TimedEvent, pod_name};
 use squall_runner::diagnosis::last_error;
 use squall_runner::journal::Journal;

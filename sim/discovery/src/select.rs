@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use squall_platform_simulated::TrafficLog;
+use squall_inspect::TrafficLog;
 use squall_record::{Event, HttpResult, Name, Pods, RunRecord, State, pod_name};
 use squall_runner::evidence::Evidence;
 use squall_scenario::ScenarioPlan;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use squall_platform_simulated::InspectionRequest;
+use squall_inspect::InspectionRequest;
 use squall_record::causality::RunEvent;
 use squall_record::{Branch, Signature, Summary};
 use squall_testbed::{PlannedRun, Testbed};

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_platform_simulated::{self as simulated, Inspection, InspectionRequest, ShellSession};
+use squall_inspect::{Inspection, InspectionRequest};
+use squall_platform_simulated::{self as simulated, ShellSession};
 use squall_record::{RequestTrace, RunRecord, ValueTrace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
@@ -55,7 +56,7 @@ impl PlannedRun {
         progress: Arc<dyn ProgressListener>,
     ) -> Result<Inspection, RunError> {
         let mut inspection =
-            simulated::inspect(&self.plan, exec, &self.options(), progress, request)?;
+            squall_inspect::inspect(&self.plan, exec, &self.options(), progress, request)?;
         inspection.record = self.finish(inspection.record);
         if let Some(guests) = &mut inspection.guests {
             self.plan.secrets.mask(&mut guests.stacks);
@@ -74,12 +75,12 @@ impl PlannedRun {
         record: &RunRecord,
         requests: impl IntoIterator<Item = usize>,
     ) -> Result<BTreeMap<usize, RequestTrace>, RunError> {
-        simulated::trace_requests(&self.plan, exec, record, requests)
+        squall_inspect::trace_requests(&self.plan, exec, record, requests)
     }
 
     /// Repeats the run to trace the lost and duplicated values in its `record`, if there are any.
     pub fn trace_values(&self, record: &RunRecord) -> Result<Vec<ValueTrace>, RunError> {
-        simulated::trace_values(&self.plan, exec, record)
+        squall_inspect::trace_values(&self.plan, exec, record)
     }
 
     fn finish(&self, mut record: RunRecord) -> RunRecord {

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use serde::Serialize;
-use squall_platform_simulated::{CoreRequest, GuestState, GuestStateRequest};
+use squall_inspect::{CoreRequest, GuestState, GuestStateRequest};
 use squall_record::RunRecord;
 use squall_record::dump::{CoreFile, StackDump};
 use squall_report::dump;

@@ -15,38 +15,38 @@ use squall_record::Name;
 use crate::host_table::HostTable;
 
 /// Runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
-pub(crate) type CallObserver = Box<dyn FnMut(&LoggedEvent<'_>) + Send>;
+pub type CallObserver = Box<dyn FnMut(&LoggedEvent<'_>) + Send>;
 
 /// A network event, and the call that it belongs to.
-pub(crate) struct LoggedEvent<'a> {
-    pub(crate) network: &'a NetworkEvent<'a>,
+pub struct LoggedEvent<'a> {
+    pub network: &'a NetworkEvent<'a>,
     /// The state of the call after the event.
-    pub(crate) call: Option<&'a Call>,
+    pub call: Option<&'a Call>,
     /// Whether the caller made the socket call or sent the packet.
-    pub(crate) is_caller: bool,
-    pub(crate) hosts: &'a HostTable,
+    pub is_caller: bool,
+    pub hosts: &'a HostTable,
 }
 
 /// A request and its response, on a TCP connection or between two UDP sockets.
 #[derive(Clone, Debug)]
-pub(crate) struct Call {
+pub struct Call {
     /// Calls are numbered in the order in which they begin.
-    pub(crate) id: u64,
+    pub id: u64,
     /// The id of the first call on the connection.
-    pub(crate) connection: u64,
-    pub(crate) caller: Name,
+    pub connection: u64,
+    pub caller: Name,
     /// The server's IP address, if no host has it.
-    pub(crate) callee: Name,
-    pub(crate) client: SocketAddr,
-    pub(crate) server: SocketAddr,
+    pub callee: Name,
+    pub client: SocketAddr,
+    pub server: SocketAddr,
     /// Whether the caller was running a command of the scenario when it connected.
-    pub(crate) is_command: bool,
+    pub is_command: bool,
     /// The time in microseconds since the start of the run, and the reason.
-    pub(crate) end: Option<(u64, CallEnd)>,
+    pub end: Option<(u64, CallEnd)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CallEnd {
+pub enum CallEnd {
     Responded,
     /// The callee closed the connection without responding.
     ClosedByPeer,
@@ -56,8 +56,9 @@ pub(crate) enum CallEnd {
     CallerExited,
 }
 
+/// The latest call of each connection.
 #[derive(Default)]
-pub(crate) struct CallLog {
+pub struct CallLog {
     hosts: HostTable,
     /// Whether to omit UDP, and the events that follow the caller's close. This bounds the memory.
     is_open_tcp_only: bool,
@@ -91,11 +92,7 @@ impl CallLog {
     }
 
     /// Updates the log, and then passes the event to `observer`.
-    pub(crate) fn record(
-        &mut self,
-        network: &NetworkEvent<'_>,
-        observer: impl FnOnce(&LoggedEvent<'_>),
-    ) {
+    pub fn record(&mut self, network: &NetworkEvent<'_>, observer: impl FnOnce(&LoggedEvent<'_>)) {
         use NetworkEventKind::{Address, Delivered, Lost, Payload, Sent};
         let (from, to, operation) = match network.what {
             NetworkEventKind::Call(it) => (it.local, it.remote, Some(it.operation)),

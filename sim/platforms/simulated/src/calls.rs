@@ -33,7 +33,7 @@ use squall_scenario::file::{CallMessage, FailpointEvent};
 use tokio::sync::oneshot;
 
 use crate::failpoints::FailpointTable;
-use crate::request_trace::StartLine;
+use crate::protocol::StartLine;
 use name::{CallNamer, ServedContext};
 
 /// Maximum number of distinct calls per served request whose repetition is detected.

@@ -30,7 +30,7 @@ use crate::host_table::HostTable;
 const CLASSES_MAX: usize = 2_000;
 
 /// Receives the file writes of guests. While it is active, they stop at every syscall.
-pub(crate) trait FileObserver: Send + Sync {
+pub trait FileObserver: Send + Sync {
     fn is_active(&self, now: Duration) -> bool;
 
     /// `host` is the owner of the writer's network stack.

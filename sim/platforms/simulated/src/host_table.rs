@@ -11,13 +11,13 @@ use squall_engine::observe::{NetworkEvent, NetworkEventKind, SocketOperation};
 use squall_host::Mutex;
 use squall_record::Name;
 
-pub(crate) const DNS_PORT: u16 = 53;
+use crate::protocol::DNS_PORT;
 
 /// The hosts of a run. Clones share their state.
 ///
 /// As in network events, hosts that share a network stack are identified by its owner.
 #[derive(Clone, Default)]
-pub(crate) struct HostTable(Arc<Mutex<TableState>>);
+pub struct HostTable(Arc<Mutex<TableState>>);
 
 /// Counts as a running command of a host until it is dropped.
 pub(crate) struct RunningCommand {
@@ -50,7 +50,7 @@ impl HostTable {
     }
 
     /// Returns the name of the host that has an address, or that had it last.
-    pub(crate) fn owner_name(&self, address: IpAddr) -> Option<Name> {
+    pub fn owner_name(&self, address: IpAddr) -> Option<Name> {
         let state = self.0.lock();
         state.names.get(state.owners.get(&address)?).cloned()
     }

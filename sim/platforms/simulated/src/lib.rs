@@ -15,7 +15,8 @@
 //! | `pods` | the restart backoff for pod faults on Compose containers |
 //! | `run_command` | workload commands, `exec` steps, and commands that a process spawns |
 //! | `shell` | an interactive shell on a simulated host |
-//! | `inspect` | observes a replay without changing it |
+//! | `hooks` | what `squall-inspect` can observe in a run |
+//! | `guests` | the stacks of guests at a breakpoint, a crash or a command timeout |
 //! | `startup` | the startup times of services |
 //! | `computation` | declared and undeclared long computations of guests |
 //! | `warm` | warm starts from cached files |
@@ -23,14 +24,12 @@
 //! | `failpoints` | failpoints and event counts |
 //! | `call_log` | the connections and calls between hosts, for observers |
 //! | `calls` | the names of calls, and the failpoints on them |
+//! | `guest_requests` | the HTTP requests of workloads, for the run record |
+//! | `protocol` | parses HTTP start lines and DNS messages |
 //! | `contacts` | which hosts communicated, for the run record |
-//! | `request_trace` | tracing of requests and values |
 //! | `host_table` | the names, addresses and running commands of hosts |
 //! | `lookups` | failed DNS lookups |
 //! | `refusals` | tests that use a wrong address or name |
-//! | `traffic` | which hosts communicate, for discovery |
-//! | `http_log` | the HTTP messages of commands, for discovery |
-//! | `written` | recognizes written values in data |
 //! | `trace_file` | the event trace as a file |
 //!
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
@@ -47,10 +46,11 @@ mod computation;
 mod contacts;
 mod docker_api;
 mod failpoints;
+mod guest_requests;
+mod guests;
+pub mod hooks;
 mod host_table;
 mod http;
-mod http_log;
-mod inspect;
 mod kubernetes;
 mod kubernetes_api;
 mod lookups;
@@ -60,17 +60,15 @@ mod platform;
 mod pods;
 mod policy_net;
 mod programs;
+pub mod protocol;
 mod refusals;
-mod request_trace;
 mod run;
 mod run_command;
 mod shell;
 mod startup;
 mod system;
 mod trace_file;
-mod traffic;
 mod warm;
-mod written;
 
 #[cfg(test)]
 test_main!();
@@ -81,19 +79,13 @@ use futures::future::BoxFuture;
 use squall_host::Host;
 use squall_host::command::CommandOutput;
 
-pub use http_log::{RawExchange, record_http};
-pub use inspect::{
-    CoreRequest, GuestState, GuestStateRequest, Inspection, InspectionRequest, inspect,
-};
 pub use programs::{programs, user_program, with_versions};
-pub use request_trace::{trace_requests, trace_values};
 pub use run::{run, run_unmasked};
 pub use shell::ShellSession;
 pub use squall_guest::{
     GuestInputs, MountCache, become_root, check_sandbox, machine_fingerprint,
     schema as settings_of_real_programs,
 };
-pub use traffic::TrafficLog;
 
 /// Runs a command in a container, with the container's environment.
 pub type ContainerExec = for<'a> fn(

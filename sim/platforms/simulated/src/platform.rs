@@ -41,9 +41,9 @@ use crate::ContainerExec;
 use crate::computation::Computations;
 use crate::contacts::ContactLog;
 use crate::failpoints::FailpointTable;
+use crate::guests::GuestTable;
 use crate::host_table::HostTable;
 use crate::http::Interceptors;
-use crate::inspect::guests::GuestTable;
 use crate::policy_net::PolicyEnforcer;
 use crate::startup::StartupTimes;
 

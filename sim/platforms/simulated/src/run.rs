@@ -28,11 +28,12 @@ use crate::call_log::{CallLog, CallObserver};
 use crate::calls::CallTracker;
 use crate::computation::Computations;
 use crate::failpoints::{FailpointTable, FileObserver};
+use crate::guest_requests::GuestRequests;
+use crate::guests::GuestTable;
+use crate::hooks::RunHooks;
 use crate::host_table::HostTable;
-use crate::inspect::guests::{GuestBreakpoint, GuestTable};
 use crate::kubernetes::KubernetesSystem;
 use crate::platform::{NameResolution, PlatformOptions, SimulatedPlatform};
-use crate::request_trace::GuestRequests;
 use crate::shell::ShellSession;
 use crate::startup::StartupTimes;
 use crate::system::ComposeSystem;
@@ -75,16 +76,6 @@ pub fn run_unmasked(
     run_plan(plan, exec, options, progress, RunHooks { shell, ..RunHooks::default() })
 }
 
-/// Optional additions to a run. Only a shell affects it.
-#[derive(Default)]
-pub(crate) struct RunHooks {
-    pub(crate) observer: Option<CallObserver>,
-    /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
-    pub(crate) file_writes: Option<Arc<dyn FileObserver>>,
-    pub(crate) breakpoint: Option<GuestBreakpoint>,
-    pub(crate) shell: Option<ShellSession>,
-}
-
 /// Collects the facts of a run on the simulation thread.
 struct RunObservers {
     journal: Arc<Journal>,
@@ -97,7 +88,8 @@ struct RunObservers {
     computations: Computations,
 }
 
-pub(crate) fn run_plan(
+/// Like [`run`], with hooks. The caller must mask the record.
+pub fn run_plan(
     plan: &ScenarioPlan,
     exec: ContainerExec,
     options: &RunOptions,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use squall_runner::call_name::{BEGINS, CallName, HANDSHAKE, PREPARE, has_effect};
 
 use super::shape;
-use crate::request_trace::StartLine;
+use crate::protocol::StartLine;
 
 /// A request is named after this many bytes, even if it is incomplete.
 const HEAD_BYTES_MAX: usize = 16 * 1024;

@@ -357,7 +357,7 @@ fn reason_is_in_the_operation_and_the_request_trace() {
         if let Some(operation) = &record.requests[0].operation {
             assert_eq!(operation.error.as_deref(), Some(missing));
         }
-        let traces = squall_platform_simulated::trace_requests(&plan, exec, &record, [0]);
+        let traces = squall_inspect::trace_requests(&plan, exec, &record, [0]);
         let why = &traces.unwrap()[&0].why;
         assert!(why.contains(reason), "{why}");
     }

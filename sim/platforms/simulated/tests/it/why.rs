@@ -138,8 +138,7 @@ fn slowest(test: &str, get: &str, steps: &str) -> (RunRecord, RequestTrace) {
     let (slowest, _) = requests.max_by_key(|(_, request)| request.latency_us).unwrap();
     // This fails if observing the run changes it.
     let mut traces =
-        squall_platform_simulated::trace_requests(&plan, exec, &record, [slowest, usize::MAX])
-            .unwrap();
+        squall_inspect::trace_requests(&plan, exec, &record, [slowest, usize::MAX]).unwrap();
     assert_eq!(traces.len(), 1, "there is no request {}", usize::MAX);
     (record, traces.remove(&slowest).unwrap())
 }
@@ -193,7 +192,7 @@ fn trace_attributes_failure_to_the_partition() {
 fn trace_attributes_failure_to_an_injected_reset() {
     let client = "get: 'http://one/slow', rate: 10/s";
     let (plan, record) = run_scenario("reset", client, "{at: 1s, reset: one}");
-    let traces = squall_platform_simulated::trace_requests(&plan, exec, &record, [0]).unwrap();
+    let traces = squall_inspect::trace_requests(&plan, exec, &record, [0]).unwrap();
     let trace = &traces[&0];
     assert_eq!(trace.faults.len(), 1, "{}", trace.why);
     assert!(trace.why.contains(&format!("({} at ", trace.faults[0].what)), "{}", trace.why);
@@ -258,7 +257,7 @@ fn batched_requests_get_separate_traces() {
     let client = "get: 'http://localhost:8080/', users: 2, think_time: 1s";
     let (plan, record) = run_scenario("batch", client, "");
     assert_eq!(record.requests[0].sent_us, record.requests[1].sent_us);
-    let traces = squall_platform_simulated::trace_requests(&plan, exec, &record, [0, 1]).unwrap();
+    let traces = squall_inspect::trace_requests(&plan, exec, &record, [0, 1]).unwrap();
     assert_eq!(hosts(&traces[&0]), ["load", "batch", "one"]);
     assert_eq!(hosts(&traces[&1]), ["load", "batch", "two"]);
 }

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use squall_engine::observe::{NetworkEventKind, PacketKind, SocketOperation};
 use squall_host::Mutex;
+use squall_platform_simulated::ContainerExec;
+use squall_platform_simulated::hooks::{
+    Call, CallObserver, FileObserver, LoggedEvent, RunHooks, run_plan,
+};
 use squall_record::{Name, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
-use crate::ContainerExec;
-use crate::call_log::{Call, CallObserver, LoggedEvent};
-use crate::failpoints::FileObserver;
-use crate::run::{RunHooks, run_plan};
 use crate::written::WrittenValues;
 
 /// The TCP traffic of a run. Clones share their state, so a client can read it during the run.

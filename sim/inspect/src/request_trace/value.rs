@@ -15,6 +15,8 @@ mod trail;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use squall_platform_simulated::ContainerExec;
+use squall_platform_simulated::hooks::LoggedEvent;
 use squall_record::untrusted::one_line;
 use squall_record::{
     AnomalyKind, FaultEffects, Operation, Outcome, RequestTrace, RunRecord, ValueTrace,
@@ -22,8 +24,6 @@ use squall_record::{
 use squall_runner::RunError;
 use squall_scenario::ScenarioPlan;
 
-use crate::ContainerExec;
-use crate::call_log::LoggedEvent;
 use cause::TracedValue;
 use needle::{Needle, plain};
 use search::ValueSearch;

@@ -11,10 +11,9 @@ use squall_engine::HostId;
 use squall_engine::observe::{NetworkEventKind, PacketKind, SocketCall, SocketOperation};
 use squall_record::{Failure, HttpExchange, HttpResult, Name, RequestRecord, RunRecord};
 
-use super::summary::{self, StartLine};
 use crate::call_log::{Call, CallEnd, LoggedEvent};
 use crate::failpoints::FailpointTable;
-use crate::host_table::DNS_PORT;
+use crate::protocol::{DNS_PORT, DnsMessage, StartLine};
 
 /// Maximum number of requests whose method and URL are recorded.
 const EXCHANGES_MAX: usize = 10_000;
@@ -77,7 +76,7 @@ impl GuestRequests {
             (NetworkEventKind::Delivered(packet), _)
                 if packet.kind == PacketKind::Datagram && packet.source.port() == DNS_PORT =>
             {
-                if let Some(name) = summary::unknown_address(packet.data)
+                if let Some(name) = DnsMessage::parse(packet.data).unknown_address()
                     && let Some(attempt) = self.begin(event, Destination::Name(name))
                 {
                     attempt.end = Some((attempt.sent_us, HttpResult::Failure(Failure::NoSuchName)));

@@ -2,7 +2,6 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `guests` | reads the stacks of guests at a breakpoint, a crash or a command timeout |
 //! | `cores` | core files |
 //! | `pcap` | the packets of a run as a pcapng file |
 //! | `frame` | a packet as an Ethernet frame |
@@ -11,7 +10,6 @@
 mod cores;
 mod events;
 mod frame;
-pub(crate) mod guests;
 mod pcap;
 
 use std::fs::File;
@@ -20,17 +18,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_host::Mutex;
+use squall_platform_simulated::ContainerExec;
+use squall_platform_simulated::hooks::{
+    CallObserver, GuestBreakpoint, RunHooks, StoppedGuest, run_plan, unwind,
+};
 use squall_record::causality::RunEvent;
 use squall_record::dump::{CoreFile, StackDump};
 use squall_record::{Pods, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
-use crate::ContainerExec;
-use crate::call_log::CallObserver;
-use crate::run::{RunHooks, run_plan};
 pub use cores::CoreRequest;
-use guests::{GuestBreakpoint, StoppedGuest};
 use pcap::PacketCapture;
 
 /// What to observe in a run.
@@ -87,8 +85,12 @@ pub fn inspect(
         lost_packets.extend(events::lost_packet(event));
     });
     let state = Arc::new(Mutex::new(None));
-    let breakpoint =
-        request.guests.map(|request| GuestBreakpoint { request, result: state.clone() });
+    let result = state.clone();
+    let breakpoint = request.guests.map(|request| GuestBreakpoint {
+        at: request.at,
+        is_at_crash: request.is_at_crash,
+        on_hit: Box::new(move |guests, pods| *result.lock() = Some(request.read(guests, pods))),
+    });
     let hooks = RunHooks { observer: Some(observer), breakpoint, ..RunHooks::default() };
     let record = run_plan(plan, exec, options, progress, hooks)?;
     let (capture, lost_packets) = std::mem::take(&mut *observed.lock());
@@ -113,7 +115,7 @@ impl GuestStateRequest {
             at_us: at.as_micros() as u64,
             container: guest.container.clone(),
             cause: None,
-            processes: guest.processes.iter().map(guests::unwind).collect(),
+            processes: guest.processes.iter().map(unwind).collect(),
         });
         GuestState { stacks: stacks.collect(), cores }
     }

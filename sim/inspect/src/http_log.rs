@@ -5,13 +5,11 @@ use std::sync::Arc;
 
 use squall_engine::observe::{NetworkEventKind, SocketOperation};
 use squall_host::Mutex;
+use squall_platform_simulated::ContainerExec;
+use squall_platform_simulated::hooks::{LoggedEvent, RunHooks, run_plan};
 use squall_record::RunRecord;
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
-
-use crate::ContainerExec;
-use crate::call_log::LoggedEvent;
-use crate::run::{RunHooks, run_plan};
 
 const EXCHANGES_MAX: usize = 1_000;
 

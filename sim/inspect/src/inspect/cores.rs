@@ -4,10 +4,9 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
+use squall_platform_simulated::hooks::{StoppedGuest, language_runtime};
 use squall_record::dump::CoreFile;
 use squall_record::{Name, Pods};
-
-use super::guests::{StoppedGuest, language_runtime};
 
 /// Which core files to write, and where.
 #[derive(Debug)]

@@ -13,8 +13,6 @@ use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks, StackFrame,
 use squall_record::{Name, Pods, ProcessSignal};
 use squall_runner::journal::Journal;
 
-use super::{GuestState, GuestStateRequest};
-
 /// Maximum number of processes whose stacks are recorded at a timeout.
 const PROCESSES_MAX: usize = 16;
 
@@ -28,14 +26,20 @@ pub(crate) struct GuestTable {
 }
 
 /// Reads all guests at one virtual time, under the rules of [`Control::inspect`].
-pub(crate) struct GuestBreakpoint {
-    pub(super) request: GuestStateRequest,
-    pub(super) result: Arc<Mutex<Option<GuestState>>>,
+pub struct GuestBreakpoint {
+    /// The time since the start of the run. Events at exactly this time have not occurred yet.
+    pub at: Duration,
+    /// Whether to wait for the first crash at or after that time, and to include its process.
+    pub is_at_crash: bool,
+    pub on_hit: BreakpointCallback,
 }
 
-pub(super) struct StoppedGuest {
-    pub(super) container: Name,
-    pub(super) processes: Vec<StoppedProcess>,
+type BreakpointCallback = Box<dyn FnOnce(&[StoppedGuest], &Pods<'_>) + Send>;
+
+/// The processes of a container at a breakpoint.
+pub struct StoppedGuest {
+    pub container: Name,
+    pub processes: Vec<StoppedProcess>,
 }
 
 impl GuestTable {
@@ -56,7 +60,7 @@ impl GuestTable {
         let (table, control) = (self.clone(), control.clone());
         let on_crash = move |process: StoppedProcess, read_all: ProcessReader<'_>| {
             let at = control.now();
-            let is_due = |it: &GuestBreakpoint| it.request.is_at_crash && it.request.at <= at;
+            let is_due = |it: &GuestBreakpoint| it.is_at_crash && it.at <= at;
             if table.breakpoint.lock().as_ref().is_some_and(is_due) {
                 let mut all = read_all();
                 let same = all.iter_mut().filter(|it| it.inner_pid == process.inner_pid);
@@ -77,11 +81,9 @@ impl GuestTable {
 
     /// Schedules the breakpoint, unless there is none or a crash triggers it.
     pub(crate) fn arm_breakpoint(&self, control: &Control) {
-        if let Some(breakpoint) =
-            self.breakpoint.lock().as_ref().filter(|it| !it.request.is_at_crash)
-        {
+        if let Some(breakpoint) = self.breakpoint.lock().as_ref().filter(|it| !it.is_at_crash) {
             let table = self.clone();
-            control.inspect(ROOT_HOST, breakpoint.request.at, move |_| table.hit_breakpoint(None));
+            control.inspect(ROOT_HOST, breakpoint.at, move |_| table.hit_breakpoint(None));
         }
     }
 
@@ -94,7 +96,7 @@ impl GuestTable {
 
     /// `crashed` has the processes of the guest whose task is running, which cannot be inspected.
     fn hit_breakpoint(&self, mut crashed: Option<(HostId, Vec<StoppedProcess>)>) {
-        let Some(GuestBreakpoint { request, result }) = self.breakpoint.lock().take() else {
+        let Some(GuestBreakpoint { on_hit, .. }) = self.breakpoint.lock().take() else {
             return;
         };
         let mut guests = Vec::new();
@@ -106,13 +108,12 @@ impl GuestTable {
             guests.push(StoppedGuest { container: container.clone(), processes });
         }
         guests.retain(|guest| !guest.processes.is_empty());
-        let state = request.read(&guests, &Pods::new(&self.journal.timeline().changes));
-        *result.lock() = Some(state);
+        on_hit(&guests, &Pods::new(&self.journal.timeline().changes));
     }
 }
 
 /// Unwinds the threads of a process.
-pub(super) fn unwind(process: &StoppedProcess) -> ProcessStacks {
+pub fn unwind(process: &StoppedProcess) -> ProcessStacks {
     let mut unwinder = StackUnwinder::new(process);
     let frame = |NativeFrame { function, file, address }| StackFrame { function, file, address };
     let threads = process.threads.iter().map(|thread| ThreadStack {
@@ -129,7 +130,7 @@ pub(super) fn unwind(process: &StoppedProcess) -> ProcessStacks {
 }
 
 /// Identifies the runtime of a process by the code that it has loaded.
-pub(super) fn language_runtime(process: &StoppedProcess) -> Option<LanguageRuntime> {
+pub fn language_runtime(process: &StoppedProcess) -> Option<LanguageRuntime> {
     let names = process.code_file_names();
     let has_file = |prefix: &str| names.iter().any(|name| name.starts_with(prefix));
     if has_file("libjvm.so") {

@@ -4,12 +4,12 @@
 use std::io::ErrorKind;
 
 use squall_container::images::haproxy::{ServerStateChange, server_state_change};
+use squall_platform_simulated::hooks::CallEnd;
 use squall_record::{Event, Failure, HttpResult, RequestTrace, RunRecord};
 
 use super::exchange::TracedExchange;
 use super::fault::{MatchedFault, format_time, is_stopped, latest_active_fault};
 use super::summary::MessageKind;
-use crate::call_log::CallEnd;
 
 const REASONS_MAX: usize = 3;
 /// Maximum length in bytes of a quoted log line.

@@ -11,13 +11,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 
 use squall_engine::observe::{PacketKind, SocketCall, SocketOperation};
+use squall_platform_simulated::hooks::{Call, CallEnd};
+use squall_platform_simulated::protocol::DNS_PORT;
 use squall_record::{Name, RequestRecord};
 use tokio::task;
 
 use super::capture::{CapturedPacket, ObservedEvent, ObservedKind, ObservedTraffic};
 use super::summary::{MessageKind, MessageSummary};
-use crate::call_log::{Call, CallEnd};
-use crate::host_table::DNS_PORT;
 
 /// Maximum time for one task to hand work to another, unless the host is very busy.
 const HANDOFF_MAX_US: u64 = 1_000;

@@ -3,10 +3,9 @@
 use std::net::IpAddr;
 
 use squall_engine::observe::{NetworkEventKind, PacketKind};
+use squall_platform_simulated::hooks::LoggedEvent;
 use squall_record::causality::{RunEvent, RunEventKind};
 use squall_record::{Name, RunRecord};
-
-use crate::call_log::LoggedEvent;
 
 /// Returns the events of a record and its lost packets, in time order.
 pub(super) fn list(record: &RunRecord, lost_packets: &[RunEvent]) -> Vec<RunEvent> {

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use squall_engine::observe::{NetworkEventKind, SocketOperation};
 use squall_host::Mutex;
+use squall_platform_simulated::hooks::{Call, FileObserver, LoggedEvent};
 use squall_record::Name;
 
 use super::needle::Needle;
-use crate::call_log::{Call, LoggedEvent};
-use crate::failpoints::FileObserver;
 
 /// The search for several values, each keyed by the index of its write.
 pub(super) struct ValueSearch {
@@ -188,9 +187,9 @@ impl MessageScan {
 mod tests {
     use squall_engine::HostId;
     use squall_engine::observe::{NetworkEvent, SocketCall};
+    use squall_platform_simulated::hooks::CallLog;
 
     use super::*;
-    use crate::call_log::CallLog;
 
     /// Returns the number of messages that contain `value`, if a host writes these payloads.
     fn count(value: &str, payloads: &[&str]) -> usize {

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use squall_engine::observe::{NetworkEventKind, PacketKind, SocketCall, TracedPacket};
+use squall_platform_simulated::hooks::{Call, LoggedEvent};
+use squall_platform_simulated::protocol::DNS_PORT;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::summary::{self, MessageSummary};
-use crate::call_log::{Call, LoggedEvent};
-use crate::host_table::DNS_PORT;
 
 #[derive(Default)]
 pub(super) struct ObservedTraffic {
@@ -123,9 +123,9 @@ fn key(traced: &TracedPacket<'_>) -> (SocketAddr, SocketAddr, PacketKind, u64, u
 mod tests {
     use squall_engine::HostId;
     use squall_engine::observe::NetworkEvent;
+    use squall_platform_simulated::hooks::CallLog;
 
     use super::*;
-    use crate::call_log::CallLog;
 
     #[test]
     fn simultaneous_datagrams_are_tracked_separately() {

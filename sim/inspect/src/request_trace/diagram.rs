@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 
 use squall_engine::observe::PacketKind;
+use squall_platform_simulated::hooks::CallEnd;
 use squall_record::request_trace::{Message, TraceNote};
 use squall_record::{Name, RequestTrace, RunRecord};
 
 use super::capture::CapturedPacket;
 use super::exchange::TracedExchange;
-use crate::call_log::CallEnd;
 
 const MESSAGES_MAX: usize = 200;
 

@@ -2,13 +2,13 @@
 
 use std::io::ErrorKind;
 
+use squall_platform_simulated::hooks::CallEnd;
 use squall_record::request_trace::FaultHit;
 use squall_record::{Fault, Name, RequestTrace, RunRecord, TimedEvent};
 
 use super::capture::CapturedPacket;
 use super::diagram::host_index;
 use super::exchange::TracedExchange;
-use crate::call_log::CallEnd;
 
 /// A packet that takes longer than this counts as delayed.
 const LATE_US: u64 = 5_000;

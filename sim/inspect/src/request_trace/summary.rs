@@ -1,7 +1,7 @@
 //! Summarizes a message for display: the first line of HTTP, the first PostgreSQL message, or the
 //! name in a DNS query. Other data is shown as a byte count.
 
-use std::str::from_utf8;
+use squall_platform_simulated::protocol::{DnsMessage, StartLine};
 
 /// Maximum length of quoted text, in characters.
 const QUOTE_MAX: usize = 40;
@@ -52,28 +52,6 @@ fn http(data: &[u8]) -> Option<MessageSummary> {
         }
         StartLine::Http2Preface => MessageSummary::normal("HTTP/2"),
     })
-}
-
-/// The first line of an HTTP message.
-pub(crate) enum StartLine<'a> {
-    /// The method and the target: `GET /data`.
-    Request(&'a str),
-    Status(u16),
-    Http2Preface,
-}
-
-impl<'a> StartLine<'a> {
-    pub(crate) fn parse(data: &'a [u8]) -> Option<Self> {
-        let line = data.split(|byte| *byte == b'\r').next()?;
-        let line = from_utf8(line).ok()?;
-        if let Some(response) = line.strip_prefix("HTTP/1.") {
-            return response.split(' ').nth(1)?.parse().ok().map(Self::Status);
-        }
-        Some(match line.rsplit_once(" HTTP/")? {
-            ("PRI *", _) => Self::Http2Preface,
-            (request, _) => Self::Request(request),
-        })
-    }
 }
 
 /// Summarizes a PostgreSQL message
@@ -135,16 +113,7 @@ fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
 
 /// Summarizes a DNS query or response (RFC 1035, 4.1).
 pub(super) fn dns(data: &[u8], is_request: bool) -> MessageSummary {
-    let mut labels = Vec::new();
-    let mut rest = data.get(12..).unwrap_or_default();
-    while let Some((&length @ 1..=63, after)) = rest.split_first()
-        && let Some((label, after)) = after.split_at_checked(length.into())
-    {
-        labels.push(String::from_utf8_lossy(label));
-        rest = after;
-    }
-    let name = labels.join(".");
-    let code = data.get(3).map_or(0, |flags| flags & 15);
+    let DnsMessage { name, code, .. } = DnsMessage::parse(data);
     MessageSummary {
         text: match (is_request, code) {
             (true, _) => format!("DNS: query {name}"),
@@ -155,14 +124,6 @@ pub(super) fn dns(data: &[u8], is_request: bool) -> MessageSummary {
         kind: error_if(!is_request && code != 0),
         unknown: (!is_request && code == 3).then_some(name),
     }
-}
-
-/// Returns the queried name, if this DNS response is an NXDOMAIN for an IPv4 address.
-pub(super) fn unknown_address(response: &[u8]) -> Option<String> {
-    // The record type follows the header and the name, which has two more bytes on the wire.
-    let is_ipv4 =
-        |name: &String| response.get(name.len() + 14..name.len() + 16) == Some(&[0, 1][..]);
-    dns(response, false).unknown.filter(is_ipv4)
 }
 
 fn error_if(is_error: bool) -> MessageKind {
@@ -226,7 +187,6 @@ mod tests {
         let unknown = dns(&response, false);
         assert_eq!(unknown.text, "DNS: NXDOMAIN db.local");
         assert_eq!(unknown.unknown.as_deref(), Some("db.local"));
-        assert_eq!(unknown_address(&response).as_deref(), Some("db.local"));
         assert_eq!(dns(b"\0", true).text, "DNS: query ");
     }
 }

@@ -11,7 +11,6 @@
 //! | `diagram` | selects the messages to display |
 //! | `explain` | finds the exchange that explains the outcome |
 //! | `fault` | the faults that affected a request |
-//! | `guest_requests` | the HTTP requests of workloads |
 //! | `value` | traces lost and duplicated values |
 
 mod capture;
@@ -19,7 +18,6 @@ mod diagram;
 mod exchange;
 mod explain;
 mod fault;
-mod guest_requests;
 mod summary;
 mod value;
 
@@ -28,17 +26,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_host::Mutex;
+use squall_platform_simulated::ContainerExec;
+use squall_platform_simulated::hooks::{
+    CallObserver, FileObserver, LoggedEvent, RunHooks, run_plan,
+};
 use squall_record::{RequestTrace, RunRecord};
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
-use crate::ContainerExec;
-use crate::call_log::{CallObserver, LoggedEvent};
-use crate::failpoints::FileObserver;
-use crate::run::{RunHooks, run_plan};
 use capture::ObservedTraffic;
-pub(crate) use guest_requests::GuestRequests;
-pub(crate) use summary::StartLine;
 pub use value::trace_values;
 
 /// Replays a recorded run and traces the requests at these indices in its record. Indices that are
