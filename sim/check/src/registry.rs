@@ -2,13 +2,12 @@
 //!
 //! A list entry is a name with parameters, `- recovers: {within: 5s}`, or only a name, `- recovers`.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
 
 use serde::de::{Deserialize, Deserializer, EnumAccess, IgnoredAny, VariantAccess, Visitor};
 use serde_json::{Value, json};
-use squall_yaml::{FileProblems, Located, YamlKey, YamlNode, YamlValue, nearest};
+use squall_yaml::{FileProblems, InvalidValue, KeyPath, Located, YamlNode, YamlValue, nearest};
 
 use crate::{Invariant, InvariantCheck};
 
@@ -49,7 +48,8 @@ impl InvariantRegistry {
             return Vec::new();
         };
         let parsed = entries.iter().enumerate().filter_map(|(index, entry)| {
-            let value = self.parse_entry(format!("invariants[{index}]"), entry, problems)?;
+            let path = KeyPath::default().key("invariants").index(index);
+            let value = self.parse_entry(path, entry, problems)?;
             Some(Located { line: entry.line, value })
         });
         parsed.collect()
@@ -88,7 +88,7 @@ impl InvariantRegistry {
 
     fn parse_entry(
         &self,
-        path: String,
+        path: KeyPath,
         entry: &YamlNode,
         problems: &mut FileProblems,
     ) -> Option<Invariant> {
@@ -101,8 +101,8 @@ impl InvariantRegistry {
             return (known.parse)(path, entry, problems);
         }
         let message = match names.first() {
-            Some(name) => format!("{path}: unknown invariant `{name}`"),
-            None => format!("{path}: expected the name of an invariant"),
+            Some(name) => format!("unknown invariant `{name}`"),
+            None => "expected the name of an invariant".to_owned(),
         };
         // A prefix marks an invariant that is specific to one system.
         let has_prefix = names.first().is_some_and(|name| name.contains('/'));
@@ -117,7 +117,7 @@ impl InvariantRegistry {
                     .to_owned()
             }
         };
-        problems.add_with_help(entry.line, message, help);
+        problems.add_with_path(entry.line, path, InvalidValue::new(message, help));
         None
     }
 }
@@ -125,20 +125,16 @@ impl InvariantRegistry {
 #[derive(Clone, Debug)]
 struct Registration {
     name: &'static str,
-    parse: fn(String, &YamlNode, &mut FileProblems) -> Option<Invariant>,
+    parse: fn(KeyPath, &YamlNode, &mut FileProblems) -> Option<Invariant>,
     schema: fn() -> Value,
 }
 
 fn parse_as<T: InvariantCheck>(
-    path: String,
+    path: KeyPath,
     entry: &YamlNode,
     problems: &mut FileProblems,
 ) -> Option<Invariant> {
-    // Nest the entry under its path, so that error messages start with it.
-    let line = entry.line;
-    let value = YamlValue::Map(vec![(YamlKey { line, text: path }, entry.clone())]);
-    let parsed: BTreeMap<String, Tagged<T>> = problems.read(&YamlNode { line, value })?;
-    parsed.into_values().next().map(|Tagged(invariant)| invariant.into())
+    problems.read_with_path(path, entry).map(|Tagged::<T>(invariant)| invariant.into())
 }
 
 /// Deserializes like an enum whose only variant is named `T::NAME` and contains a `T`.

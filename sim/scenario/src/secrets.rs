@@ -33,6 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use regex::Regex;
+use squall_host::diagnostic::{DiagnosticKind, PathSegment};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_record::text::{EditText, TextKind};
 use squall_record::untrusted::sanitize;
@@ -69,9 +70,18 @@ impl Secrets {
 
     /// Masks errors or warnings.
     pub fn mask_diagnostics(&self, diagnostics: &mut [Diagnostic]) {
-        for diagnostic in diagnostics {
-            self.mask(&mut diagnostic.message);
-            diagnostic.help.iter_mut().for_each(|help| self.mask(help));
+        for Diagnostic { origin: _, message, help, kind, path } in diagnostics {
+            self.mask(message);
+            help.iter_mut().for_each(|help| self.mask(help));
+            for segment in &mut path.0 {
+                if let PathSegment::Key(key) = segment {
+                    self.mask(key);
+                }
+            }
+            // The value may contain text that the message omits, including an uncollected secret.
+            if let DiagnosticKind::InvalidValue { value } = kind {
+                value.clear();
+            }
         }
     }
 

@@ -5,8 +5,12 @@
 // `squall-host` re-exports this crate as public API.
 #![warn(missing_docs)]
 
+mod key_path;
+
 use std::fmt;
 use std::sync::Arc;
+
+pub use key_path::{KeyPath, PathSegment};
 
 /// A location in a user's file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,17 +48,40 @@ pub struct Diagnostic {
     pub help: Option<String>,
     /// The kind of problem.
     pub kind: DiagnosticKind,
+    /// The path of the key or value in its document; empty for the root, or if it is not recorded.
+    pub path: KeyPath,
 }
 
 /// The kinds of [`Diagnostic`] that callers treat differently.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiagnosticKind {
     /// The file is not valid YAML.
     InvalidYaml,
-    /// A mapping outside a Kubernetes object has a key that its type does not define.
-    UnknownKey,
+    /// A mapping outside a Kubernetes object has a key that its type does not define. The key is the
+    /// last segment of [`Diagnostic::path`].
+    UnknownKey {
+        /// The valid key with the closest spelling, if any is close enough.
+        similar: Option<&'static str>,
+    },
+    /// Like [`Self::UnknownKey`], but in a Kubernetes object.
+    UnknownField {
+        /// The valid field with the closest spelling, if any is close enough.
+        similar: Option<&'static str>,
+    },
+    /// A mapping lacks a required key.
+    MissingKey {
+        /// The required key.
+        key: &'static str,
+    },
     /// A mapping has none of the keys that select a variant of its type.
     MissingVariant,
+    /// A value does not have the expected type or format.
+    Mismatch,
+    /// A scalar was rejected with a message specific to its type.
+    InvalidValue {
+        /// The scalar's text. It may contain a secret, so masking a diagnostic clears it.
+        value: String,
+    },
     /// The real program accepts the input, but Squall does not support it.
     Unsupported,
     /// Any other problem.
@@ -69,7 +96,23 @@ impl Diagnostic {
 
     /// Creates a diagnostic without a location.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { origin: None, message: message.into(), help: None, kind: DiagnosticKind::Other }
+        Self {
+            origin: None,
+            message: message.into(),
+            help: None,
+            kind: DiagnosticKind::Other,
+            path: KeyPath::default(),
+        }
+    }
+
+    /// Sets the key path, and prefixes the message with it unless it is empty.
+    #[must_use]
+    pub fn with_path(mut self, path: KeyPath) -> Self {
+        if !path.is_empty() {
+            self.message = format!("{path}: {}", self.message);
+        }
+        self.path = path;
+        self
     }
 
     /// Returns true if the kind is [`DiagnosticKind::Unsupported`].

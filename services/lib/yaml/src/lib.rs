@@ -75,7 +75,7 @@ pub use schema::schema;
 pub use shapes::{
     Either, Located, MergedFields, OrderedMap, SingleOrMany, UnsupportedKey, WithoutEffect,
 };
-pub use squall_diagnostic::nearest;
+pub use squall_diagnostic::{KeyPath, nearest};
 pub use tree::{YamlKey, YamlNode, YamlValue};
 pub use write::{UnwritableValue, changes, tree, write};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use squall_diagnostic::nearest;
-use squall_diagnostic::{Diagnostic, Diagnostics, Origin};
+use squall_diagnostic::{Diagnostic, Diagnostics, KeyPath, Origin};
 
 use crate::parse::parse;
 use crate::read::{ReadNotes, read_all};
@@ -56,7 +56,16 @@ impl FileProblems {
     /// Invalid entries are omitted from the result, which is `None` if nothing valid remains. To
     /// avoid cascading errors, run cross-field checks only if [`FileProblems::is_empty`].
     pub fn read<T: DeserializeOwned>(&mut self, node: &YamlNode) -> Option<T> {
-        let notes = ReadNotes::new(&self.file, "", false);
+        self.read_with_path(KeyPath::default(), node)
+    }
+
+    /// Like [`FileProblems::read`], for the subtree at `path`.
+    pub fn read_with_path<T: DeserializeOwned>(
+        &mut self,
+        path: KeyPath,
+        node: &YamlNode,
+    ) -> Option<T> {
+        let notes = ReadNotes::new(&self.file, "", path, false);
         let value = read_all(node, &notes);
         self.without_effect.extend(notes.take_without_effect());
         self.list.extend(notes.into_found());
@@ -71,8 +80,13 @@ impl FileProblems {
 
     /// Records an error at `line`.
     pub fn add(&mut self, line: u32, error: impl Into<InvalidValue>) {
+        self.add_with_path(line, KeyPath::default(), error);
+    }
+
+    /// Records an error at `line` about the value at `path`, which prefixes the message.
+    pub fn add_with_path(&mut self, line: u32, path: KeyPath, error: impl Into<InvalidValue>) {
         let InvalidValue { message, help } = error.into();
-        let problem = Diagnostic::at(Origin::new(self.file.clone(), line), message);
+        let problem = Diagnostic::at(Origin::new(self.file.clone(), line), message).with_path(path);
         self.list.push(if help.is_empty() { problem } else { problem.help(help) });
     }
 

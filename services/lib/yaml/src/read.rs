@@ -21,7 +21,7 @@ use serde::Deserializer;
 use serde::de::value::{SeqDeserializer, StrDeserializer};
 use serde::de::{DeserializeOwned, DeserializeSeed, IntoDeserializer, Visitor};
 use serde::forward_to_deserialize_any;
-use squall_diagnostic::Diagnostic;
+use squall_diagnostic::{Diagnostic, KeyPath};
 
 use crate::nearest;
 use crate::plain::{YamlDialect, plain};
@@ -45,7 +45,7 @@ pub fn read_strictly<T: DeserializeOwned>(
     subject: &str,
     problems: &mut Vec<Diagnostic>,
 ) -> Option<T> {
-    let notes = ReadNotes::new(file, subject, true);
+    let notes = ReadNotes::new(file, subject, KeyPath::default(), true);
     let value = read_all(node, &notes);
     let is_whole = !notes.has_errors();
     problems.extend(notes.into_found());
@@ -127,13 +127,12 @@ impl<'r, 'n> NodeReader<'r, 'n> {
     }
 
     /// Returns the node's path, such as `spec.containers[0].image`.
-    fn path(&self) -> String {
-        let above = self.above.map_or_else(String::new, Self::path);
+    fn path(&self) -> KeyPath {
+        let above = self.above.map_or_else(|| self.notes.root_path.clone(), Self::path);
         match self.step {
             Step::Root | Step::Line => above,
-            Step::Key(key) if above.is_empty() => key.to_owned(),
-            Step::Key(key) => format!("{above}.{key}"),
-            Step::Index(index) => format!("{above}[{index}]"),
+            Step::Key(key) => above.key(key),
+            Step::Index(index) => above.index(index),
         }
     }
 
@@ -166,12 +165,13 @@ impl<'r, 'n> NodeReader<'r, 'n> {
         }
         let siblings = self.siblings.map(|names| names.borrow().clone());
         let siblings = siblings.unwrap_or_default();
-        let known: Vec<&str> = known.iter().chain(&siblings).copied().collect();
-        let help = match nearest(&key.text, &known) {
+        let known: Vec<&'static str> = known.iter().chain(&siblings).copied().collect();
+        let similar = nearest(&key.text, known.iter().copied());
+        let help = match similar {
             Some(near) => format!("did you mean `{near}`?"),
             None => format!("expected one of: {}", known.join(", ")),
         };
-        self.notes.unknown(&self.entry(key, node), help);
+        self.notes.unknown(&self.entry(key, node), similar, help);
     }
 
     /// Returns the readers for the parts of one of the [`shapes`]. `fields` tracks consumed keys
@@ -221,6 +221,11 @@ impl<'r, 'n> NodeReader<'r, 'n> {
     }
 }
 
+/// Visits a string, and attaches it to a custom error as the invalid value.
+fn visit_text<'de, V: Visitor<'de>>(text: &str, visitor: V) -> Result<V::Value, YamlReadError> {
+    visitor.visit_str(text).map_err(|error: YamlReadError| error.with_value(text))
+}
+
 fn visit_number<'de, V: Visitor<'de>>(text: &str, visitor: V) -> Result<V::Value, YamlReadError> {
     if let Ok(number) = text.parse() {
         visitor.visit_i64(number)
@@ -249,7 +254,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
             YamlValue::Null => visitor.visit_unit(),
             YamlValue::Bool(truth) => visitor.visit_bool(*truth),
             YamlValue::Number(text) => visit_number(text, visitor),
-            YamlValue::Text(text) => visitor.visit_str(text),
+            YamlValue::Text(text) => visit_text(text, visitor),
             YamlValue::List(_) => visitor.visit_seq(PartReaders::elements(&self)),
             YamlValue::Map(_) => visitor.visit_map(EntryReader::all(&self)),
         }
@@ -258,7 +263,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
     /// Accepts any scalar as a string, except in strict mode.
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlReadError> {
         match self.node.text() {
-            Some(text) if !self.notes.is_strict => visitor.visit_str(text),
+            Some(text) if !self.notes.is_strict => visit_text(text, visitor),
             _ => self.deserialize_any(visitor),
         }
     }
@@ -412,7 +417,7 @@ impl<'de> Deserializer<'de> for KeyReader<'_> {
     type Error = YamlReadError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlReadError> {
-        visitor.visit_str(&self.0.text)
+        visit_text(&self.0.text, visitor)
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(

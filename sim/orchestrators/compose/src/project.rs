@@ -105,7 +105,7 @@ pub fn read_text(
         variables: interpolated,
         source: &options.source,
         problems: &mut problems,
-        warnings: Vec::new(),
+        unset: Vec::new(),
         missing_required: Vec::new(),
         sources: LineOrigins::default(),
         depth: 0,
@@ -119,7 +119,7 @@ pub fn read_text(
         let layer = Layer::untagged(node.clone());
         root = merge(Some(root), layers.resolve(file, &BaseDirectory::from_file(file), layer)?);
     }
-    let ComposeLayers { warnings, missing_required, sources, .. } = layers;
+    let ComposeLayers { unset, missing_required, sources, .. } = layers;
     let file: Option<File> = problems.read(&root);
     // Cross-key validation runs only if every individual key is valid.
     let file = file.filter(|_| problems.is_empty());
@@ -132,9 +132,9 @@ pub fn read_text(
     let mut project = problems.finish(project).map_err(|mut problems| {
         let origins = problems.0.iter_mut().filter_map(|one| one.origin.as_mut());
         origins.for_each(|origin| sources.remap(origin));
-        variables::explain(problems, &warnings, &missing_required)
+        variables::explain(problems, &unset, &missing_required)
     })?;
-    project.warnings = warnings;
+    project.warnings = unset.iter().map(variables::UnsetVariable::warning).collect();
     Ok(project)
 }
 

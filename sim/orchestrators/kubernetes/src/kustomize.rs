@@ -103,7 +103,7 @@ pub(super) fn read(file: &str, reader: &mut ManifestReader) {
     let errors = trial.notes.problems.take();
     // kustomize rejects unknown keys too, but suggests no correction.
     if errors.iter().any(Diagnostic::is_unsupported)
-        && !errors.iter().any(|error| error.kind == DiagnosticKind::UnknownKey)
+        && !errors.iter().any(|error| matches!(error.kind, DiagnosticKind::UnknownKey { .. }))
         && let Some(program) = build::find_program()
     {
         return build::read(file, program, reader);

@@ -16,25 +16,23 @@ use super::LatencyPercentile;
 use super::raw::RawScenario;
 use tables::{EXAMPLES, SECTIONS, SYNONYMS};
 
-/// Improves the help of errors whose message has the form `PATH: PROBLEM`.
+/// Improves the help of errors that have a key path.
 pub(super) fn add(mut errors: Diagnostics) -> Diagnostics {
     let keys = LazyCell::new(SchemaKeys::new);
-    for error in &mut errors.0 {
-        let Some((indexed, problem)) = error.message.split_once(": ") else { continue };
-        let path = without_indexes(indexed);
-        if path == "phases.steps" && error.kind == DiagnosticKind::MissingVariant {
-            error.message = format!("{indexed}: the step has no action");
-            error.help = Some(tables::STEP_WITHOUT_ACTION.to_owned());
-            continue;
-        }
-        let help = if error.kind == DiagnosticKind::UnknownKey {
-            keys.help_for_key(&path, error.help.as_deref().unwrap_or_default())
-        } else if let Some(help) = help_for_value(&path, problem) {
-            Some(help.to_owned())
-        } else {
-            error.help.is_none().then(|| keys.help_for_shape(&path)).flatten()
+    for error in errors.0.iter_mut().filter(|error| !error.path.is_empty()) {
+        let path = Vec::from_iter(error.path.keys()).join(".");
+        let help = match &error.kind {
+            DiagnosticKind::MissingVariant if path == "phases.steps" => {
+                error.message = format!("{}: the step has no action", error.path);
+                Some(tables::STEP_WITHOUT_ACTION.to_owned())
+            }
+            DiagnosticKind::UnknownKey { similar } => keys.help_for_key(&path, *similar),
+            DiagnosticKind::InvalidValue { value } => {
+                help_for_value(&path, value).map(str::to_owned)
+            }
+            _ => None,
         };
-        error.help = help.or(error.help.take());
+        error.help = help.or(error.help.take()).or_else(|| keys.help_for_shape(&path));
     }
     errors
 }
@@ -69,8 +67,8 @@ impl SchemaKeys {
         }
     }
 
-    /// Returns better help for an unknown key than `spelling`, if there is any.
-    fn help_for_key(&self, path: &str, spelling: &str) -> Option<String> {
+    /// Returns better help for an unknown key than the spelling suggestion `similar`, if there is any.
+    fn help_for_key(&self, path: &str, similar: Option<&str>) -> Option<String> {
         let (section, key) = path.rsplit_once('.').unwrap_or(("", path));
         let synonym = SYNONYMS.iter().find(|(sections, keys, _)| {
             sections.split(' ').any(|it| is_match(it, section))
@@ -82,7 +80,7 @@ impl SchemaKeys {
         if section == "phases.expect" && key.parse::<LatencyPercentile>().is_ok() {
             return Some(format!("write `latency: {{{key}: < 200ms}}`"));
         }
-        if spelling.split('`').nth(1).is_some_and(|similar| is_typo(key, similar)) {
+        if similar.is_some_and(|similar| is_typo(key, similar)) {
             return None;
         }
         let (lowercase, prefix) = (key.to_lowercase(), join(section, ""));
@@ -129,8 +127,7 @@ impl SchemaKeys {
 }
 
 /// Returns help for a value that belongs to another key.
-fn help_for_value(path: &str, problem: &str) -> Option<&'static str> {
-    let value = problem.split('`').nth(1)?;
+fn help_for_value(path: &str, value: &str) -> Option<&'static str> {
     match path {
         "phases.expect.failed" if value.contains('%') => Some(tables::ERROR_RATE),
         "phases.steps" if value.contains(' ') => Some("write a mapping, such as `- kill: SERVICE`"),
@@ -155,15 +152,26 @@ fn join(section: &str, key: &str) -> String {
     if section.is_empty() { key.to_owned() } else { format!("{section}.{key}") }
 }
 
-/// Converts `phases[0].steps[1]` to `phases.steps`.
-fn without_indexes(path: &str) -> String {
-    let keys = path.split('.').filter_map(|part| part.split('[').next());
-    Vec::from_iter(keys).join(".")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn help_is_selected_by_kind_and_key_path() {
+        for (entry, expected) in [
+            ("expect: {failed: < 1%}", tables::ERROR_RATE),
+            ("expect: {p95: < 1s}", "write `latency: {p95: < 200ms}`"),
+            ("steps: [kill db]", "write a mapping, such as `- kill: SERVICE`"),
+            ("steps: kill db", "write for example `steps: [{at: 5s, kill: SERVICE}]`"),
+            ("steps: [for: 1s]", "phases[0].steps[0]: the step has no action"),
+            ("stpes: []", "did you mean `steps`?"),
+        ] {
+            let head = "scenario: x\nsystem: {compose: c.yml}\n";
+            let text = format!("{head}phases: [{{phase: a, for: 9s, {entry}}}]\n");
+            let errors = add(crate::Scenario::read("f".into(), &text).unwrap_err()).to_string();
+            assert!(errors.contains(expected), "{entry}: {errors}");
+        }
+    }
 
     #[test]
     fn tables_refer_to_existing_keys_and_shadow_none() {

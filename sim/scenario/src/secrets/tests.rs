@@ -36,6 +36,18 @@ fn secret_names_are_recognized() {
 }
 
 #[test]
+fn key_path_and_invalid_value_of_a_diagnostic_are_masked() {
+    let text = "s3cr3t-t0ken: [prefix-s3cr3t-t0ken]";
+    let errors =
+        squall_yaml::read::<BTreeMap<String, Vec<std::net::IpAddr>>>("f", text).unwrap_err();
+    let value = "prefix-s3cr3t-t0ken".to_owned();
+    assert_eq!(errors.0[0].kind, DiagnosticKind::InvalidValue { value });
+    assert_eq!(errors.0[0].path.to_string(), "s3cr3t-t0ken[0]");
+    let errors = from_variables(&[("API_TOKEN", "s3cr3t-t0ken")]).masked_errors(errors);
+    assert!(!format!("{errors:?}").contains("s3cr3t"), "{errors:?}");
+}
+
+#[test]
 fn encoded_and_truncated_secrets_are_masked() {
     let value = "p@ss \"w/rd\"&42";
     let secrets = from_variables(&[("PW", value)]);

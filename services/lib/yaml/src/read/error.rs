@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::de::{Expected, Unexpected};
+use squall_diagnostic::KeyPath;
 
 use super::NodeReader;
 use super::notes::WithdrawnNotes;
@@ -18,6 +19,8 @@ pub(super) enum ErrorReason {
     Message {
         message: String,
         help: Option<String>,
+        /// The rejected scalar, if the error is about one.
+        value: Option<String>,
     },
     Mismatch {
         expected: String,
@@ -38,7 +41,7 @@ pub(super) enum ErrorReason {
 pub(super) struct Place {
     pub(super) node: *const YamlNode,
     pub(super) line: u32,
-    pub(super) path: String,
+    pub(super) path: KeyPath,
 }
 
 impl YamlReadError {
@@ -47,8 +50,7 @@ impl YamlReadError {
     }
 
     pub(super) fn from_message(message: String) -> Self {
-        let help = None;
-        Self::new(ErrorReason::Message { message, help })
+        Self::new(ErrorReason::Message { message, help: None, value: None })
     }
 
     pub(super) fn mismatch(node: &YamlNode, expected: &str) -> Self {
@@ -68,8 +70,15 @@ impl YamlReadError {
             None => format!("write {}", one_of(known)),
         };
         let message = format!("`{text}` is not a valid value");
-        let help = Some(help);
-        Self::new(ErrorReason::Message { message, help })
+        Self::new(ErrorReason::Message { message, help: Some(help), value: Some(text.to_owned()) })
+    }
+
+    /// Sets the rejected scalar of a custom error.
+    pub(super) fn with_value(mut self, text: &str) -> Self {
+        if let ErrorReason::Message { value, .. } = &mut self.0.0 {
+            *value = Some(text.to_owned());
+        }
+        self
     }
 
     /// Sets the error's location if it has none. Suppresses an error that occurs only because an
@@ -101,6 +110,7 @@ impl YamlReadError {
             ErrorReason::Missing(field) => ErrorReason::Message {
                 message: format!("`{word}` needs `{field}`"),
                 help: Some(format!("write `{word}: {{{field}: …}}`")),
+                value: None,
             },
             what => what,
         })
@@ -197,7 +207,7 @@ impl serde::de::Error for YamlReadError {
             Some((message, help)) => (message.to_owned(), Some(help.to_owned())),
             None => (message, None),
         };
-        Self::new(ErrorReason::Message { message, help })
+        Self::new(ErrorReason::Message { message, help, value: None })
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {

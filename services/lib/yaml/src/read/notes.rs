@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use squall_diagnostic::{Diagnostic, DiagnosticKind, Origin};
+use squall_diagnostic::{Diagnostic, DiagnosticKind, KeyPath, Origin};
 
 use super::NodeReader;
 use super::error::{ErrorReason, YamlReadError, one_of};
@@ -15,6 +15,8 @@ const UNSUPPORTED: &str = "not supported: ";
 pub(crate) struct ReadNotes<'a> {
     file: &'a Arc<str>,
     subject: &'a str,
+    /// The path of the node at which deserialization starts.
+    pub(super) root_path: KeyPath,
     pub(super) is_strict: bool,
     found: RefCell<Vec<Diagnostic>>,
     /// Invalid nodes that later passes skip, identified by address. Addresses are stable because
@@ -41,10 +43,16 @@ impl WithdrawnNotes {
 }
 
 impl<'a> ReadNotes<'a> {
-    pub(crate) fn new(file: &'a Arc<str>, subject: &'a str, is_strict: bool) -> Self {
+    pub(crate) fn new(
+        file: &'a Arc<str>,
+        subject: &'a str,
+        root_path: KeyPath,
+        is_strict: bool,
+    ) -> Self {
         Self {
             file,
             subject,
+            root_path,
             is_strict,
             found: RefCell::default(),
             left_out: RefCell::default(),
@@ -64,7 +72,7 @@ impl<'a> ReadNotes<'a> {
 
     /// Records an ignored key once, even across several passes.
     pub(super) fn without_effect(&self, entry: &NodeReader<'_, '_>) {
-        let key = (entry.path(), Origin::new(self.file.clone(), entry.line));
+        let key = (entry.path().to_string(), Origin::new(self.file.clone(), entry.line));
         let mut known = self.without_effect.borrow_mut();
         if !known.contains(&key) {
             known.push(key);
@@ -88,7 +96,7 @@ impl<'a> ReadNotes<'a> {
         };
         self.has_errors.set(true);
         if let Some(diagnostic) = what.into_diagnostic() {
-            self.push_diagnostic(place.line, &place.path, diagnostic);
+            self.push_diagnostic(place.line, place.path, diagnostic);
         }
         let is_left =
             !std::ptr::eq(place.node, root) && !self.left_out.borrow().contains(&place.node);
@@ -96,20 +104,28 @@ impl<'a> ReadNotes<'a> {
         is_left
     }
 
-    pub(super) fn unknown(&self, entry: &NodeReader<'_, '_>, help: String) {
-        let diagnostic = if self.is_strict {
+    pub(super) fn unknown(
+        &self,
+        entry: &NodeReader<'_, '_>,
+        similar: Option<&'static str>,
+        help: String,
+    ) {
+        let (kind, message) = if self.is_strict {
             // kubectl's message.
-            Diagnostic::new("unknown field")
+            (DiagnosticKind::UnknownField { similar }, "unknown field")
         } else {
-            Diagnostic { kind: DiagnosticKind::UnknownKey, ..Diagnostic::new("unknown key") }
+            (DiagnosticKind::UnknownKey { similar }, "unknown key")
         };
-        self.push_diagnostic(entry.line, &entry.path(), diagnostic.help(help));
+        let diagnostic = Diagnostic { kind, ..Diagnostic::new(message) };
+        self.push_diagnostic(entry.line, entry.path(), diagnostic.help(help));
         self.left_out.borrow_mut().push(entry.node);
     }
 
-    fn push_diagnostic(&self, line: u32, path: &str, mut diagnostic: Diagnostic) {
-        let parts = [self.subject, path, &diagnostic.message].into_iter();
-        diagnostic.message = Vec::from_iter(parts.filter(|part| !part.is_empty())).join(": ");
+    fn push_diagnostic(&self, line: u32, path: KeyPath, diagnostic: Diagnostic) {
+        let mut diagnostic = diagnostic.with_path(path);
+        if !self.subject.is_empty() {
+            diagnostic.message = format!("{}: {}", self.subject, diagnostic.message);
+        }
         diagnostic.origin = Some(Origin::new(self.file.clone(), line));
         self.found.borrow_mut().push(diagnostic);
     }
@@ -138,22 +154,27 @@ impl ErrorReason {
     fn into_diagnostic(self) -> Option<Diagnostic> {
         let (kind, message, help) = match self {
             // serde's custom errors carry only text.
-            Self::Message { message, help } if message.starts_with(UNSUPPORTED) => {
+            Self::Message { message, help, .. } if message.starts_with(UNSUPPORTED) => {
                 (DiagnosticKind::Unsupported, message, help)
             }
-            Self::Message { message, help } => (DiagnosticKind::Other, message, help),
+            Self::Message { message, help, value: Some(value) } => {
+                (DiagnosticKind::InvalidValue { value }, message, help)
+            }
+            Self::Message { message, help, value: None } => (DiagnosticKind::Other, message, help),
             Self::Mismatch { expected, found } => {
                 let is_bare =
                     expected == "a string" && !found.starts_with("a ") && found != "nothing";
                 let help = is_bare.then(|| "put it in quotes".to_owned());
-                (DiagnosticKind::Other, format!("expected {expected}, found {found}"), help)
+                (DiagnosticKind::Mismatch, format!("expected {expected}, found {found}"), help)
             }
-            Self::Missing(field) => (DiagnosticKind::Other, format!("`{field}` is missing"), None),
+            Self::Missing(key) => {
+                (DiagnosticKind::MissingKey { key }, format!("`{key}` is missing"), None)
+            }
             Self::MissingVariant(keys) => {
                 (DiagnosticKind::MissingVariant, format!("{} is missing", one_of(keys)), None)
             }
             Self::Cascaded | Self::Noted => return None,
         };
-        Some(Diagnostic { origin: None, message, help, kind })
+        Some(Diagnostic { help, kind, ..Diagnostic::new(message) })
     }
 }

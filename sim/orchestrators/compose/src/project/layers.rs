@@ -9,10 +9,12 @@ use std::sync::Arc;
 
 use squall_container::limits::ExpansionBudget;
 use squall_container::{BaseDirectory, FileSource, expand_home, values};
+use squall_host::diagnostic::KeyPath;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
 
 use super::tags::{Layer, remove};
+use super::variables::UnsetVariable;
 
 /// Maximum depth of `include` and `extends`. Also stops cycles.
 const DEPTH_MAX: u32 = 16;
@@ -75,9 +77,9 @@ pub(super) struct ComposeLayers<'a> {
     pub(super) variables: BTreeMap<String, String>,
     pub(super) source: &'a FileSource,
     pub(super) problems: &'a mut FileProblems,
-    pub(super) warnings: Vec<Diagnostic>,
+    pub(super) unset: Vec<UnsetVariable>,
     /// The paths of the values whose required variable has no value.
-    pub(super) missing_required: Vec<String>,
+    pub(super) missing_required: Vec<KeyPath>,
     pub(super) sources: LineOrigins,
     pub(super) depth: u32,
     pub(super) budget: ExpansionBudget,
@@ -135,7 +137,7 @@ impl ComposeLayers<'_> {
 
     fn interpolate(&mut self, path: &str, root: &mut YamlNode) -> Result<(), Diagnostic> {
         self.sources.add(path, root);
-        self.replace("", root.line, root);
+        self.replace(&KeyPath::default(), root.line, root);
         let charged = self.budget.charge_tree(root);
         charged.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))
     }

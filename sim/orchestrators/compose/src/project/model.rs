@@ -11,6 +11,7 @@ use serde::Deserialize;
 use squall_container::dockerfile::DockerfileImage;
 use squall_container::{FileSource, Healthcheck, ImageBuild, PullPolicy, WithOrigin, images};
 use squall_host::container::{ContainerSettings, TmpfsOptions};
+use squall_host::diagnostic::KeyPath;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
 /// A parsed `docker-compose.yml`.
@@ -189,8 +190,13 @@ impl ComposeService {
 
     /// Returns the service's key path, for diagnostics.
     pub(crate) fn path(&self) -> String {
-        format!("services.{}", self.name)
+        service_path(&self.name).to_string()
     }
+}
+
+/// Returns the key path of the service `name`.
+pub(super) fn service_path(name: &str) -> KeyPath {
+    KeyPath::default().key("services").key(name)
 }
 
 /// A single port mapping from `ports:`, after range expansion.

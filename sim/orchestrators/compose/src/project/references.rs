@@ -123,8 +123,9 @@ fn find_service(
             service.unsupported.push(reference.with(what));
         }
         (None, None) => {
-            let message = format!("{}.{key}: no service `{name}` is active", service.path());
-            problems.extend(Diagnostic::at(reference.origin.clone(), message));
+            let message = format!("no service `{name}` is active");
+            let path = service_path(&service.name).key(key);
+            problems.extend(Diagnostic::at(reference.origin.clone(), message).with_path(path));
         }
     }
     found

@@ -7,6 +7,7 @@ use std::time::Duration;
 use itertools::Itertools;
 use squall_container::limits::{ExpansionBudget, REPLICAS_MAX};
 use squall_container::{BaseDirectory, FileSource, Healthcheck, ImageBuild, WithOrigin, values};
+use squall_host::diagnostic::KeyPath;
 use squall_host::{Diagnostic, Origin};
 use squall_yaml::{Either, FileProblems, Located, SingleOrMany};
 
@@ -130,9 +131,9 @@ impl ServiceReader<'_> {
             implementation_name: raw.x_squall.map(|extension| extension.r#use),
             command,
             entrypoint,
-            environment: self.environment(&path, raw.env_file, raw.environment),
+            environment: self.environment(&name.value, raw.env_file, raw.environment),
             inline_dockerfile,
-            labels: self.labels(&path, raw.label_file, raw.labels),
+            labels: self.labels(&name.value, raw.label_file, raw.labels),
             ports,
             exposed: self.exposed(raw.expose),
             depends_on: self.dependencies(raw.depends_on),
@@ -391,17 +392,17 @@ impl ServiceReader<'_> {
     /// Returns the variables from `env_file:`, overridden by `environment:`.
     fn environment(
         &mut self,
-        path: &str,
+        service: &str,
         SingleOrMany(files): SingleOrMany<Located<Either<String, EnvFile>>>,
         raw: NamedEntries<VariableValue>,
     ) -> BTreeMap<String, String> {
-        let mut environment = BTreeMap::new();
+        let (mut environment, key) = (BTreeMap::new(), service_path(service).key("env_file"));
         for Located { line, value } in files {
             let file = match value {
                 Either::Left(path) => EnvFile::new(path),
                 Either::Right(file) => file,
             };
-            environment.extend(self.read_env_file(&format!("{path}.env_file"), line, &file));
+            environment.extend(self.read_env_file(&key, line, &file));
         }
         for (name, value) in self.resolved(raw) {
             match value {
@@ -415,11 +416,11 @@ impl ServiceReader<'_> {
     /// Returns the labels from `label_file:`, overridden by `labels:`.
     fn labels(
         &mut self,
-        path: &str,
+        service: &str,
         SingleOrMany(files): SingleOrMany<Located<String>>,
         NamedEntries(raw): NamedEntries<Option<String>>,
     ) -> BTreeMap<String, String> {
-        let (mut labels, key) = (BTreeMap::new(), format!("{path}.label_file"));
+        let (mut labels, key) = (BTreeMap::new(), service_path(service).key("label_file"));
         for Located { line, value } in files {
             labels.extend(self.read_env_file(&key, line, &EnvFile::new(value)));
         }
@@ -428,7 +429,12 @@ impl ServiceReader<'_> {
     }
 
     /// Returns the entries of the file that `key` names at `line`, or none after reporting an error.
-    fn read_env_file(&mut self, key: &str, line: u32, file: &EnvFile) -> BTreeMap<String, String> {
+    fn read_env_file(
+        &mut self,
+        key: &KeyPath,
+        line: u32,
+        file: &EnvFile,
+    ) -> BTreeMap<String, String> {
         if self.budget.is_exceeded() {
             return BTreeMap::new();
         }
@@ -437,7 +443,7 @@ impl ServiceReader<'_> {
             Ok(text) => text,
             Err(message) => {
                 if file.required.as_ref().is_none_or(|required| required.0) {
-                    self.problems.add(line, format!("{key}: {path}: {message}"));
+                    self.problems.add_with_path(line, key.clone(), format!("{path}: {message}"));
                 }
                 return BTreeMap::new();
             }
@@ -452,7 +458,7 @@ impl ServiceReader<'_> {
         });
         let charged = self.budget.charge(values.values().map(String::len).sum());
         if let Err(message) = charged.and(self.budget.charge_file(&text)) {
-            self.problems.add(line, format!("{key}: {message}"));
+            self.problems.add_with_path(line, key.clone(), message);
         }
         values
     }

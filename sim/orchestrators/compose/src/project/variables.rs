@@ -1,17 +1,35 @@
 //! Interpolates variables in all values of a file before it is deserialized.
 
 use squall_container::{InterpolationError, interpolate};
-use squall_host::{Diagnostic, Diagnostics};
+use squall_host::diagnostic::{KeyPath, PathSegment};
+use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{InvalidValue, YamlNode, YamlValue};
 
 use super::layers::ComposeLayers;
 
 const HELP: &str = "set `NAME=VALUE` in `.env` next to this file, or `environment: {NAME: VALUE}` under `system:` in the scenario";
 
+/// A reference to a variable that has no value and no default.
+pub(super) struct UnsetVariable {
+    name: String,
+    origin: Origin,
+    path: KeyPath,
+}
+
+impl UnsetVariable {
+    pub(super) fn warning(&self) -> Diagnostic {
+        Diagnostic::at(self.origin.clone(), self.reason()).with_path(self.path.clone())
+    }
+
+    fn reason(&self) -> String {
+        format!("the variable {} has no value; using an empty string", self.name)
+    }
+}
+
 impl ComposeLayers<'_> {
     /// Expands variables in a YAML node recursively, removing children whose expansion fails.
     /// Returns false if expansion fails for the node itself.
-    pub(super) fn replace(&mut self, path: &str, line: u32, node: &mut YamlNode) -> bool {
+    pub(super) fn replace(&mut self, path: &KeyPath, line: u32, node: &mut YamlNode) -> bool {
         match &mut node.value {
             // `resolve` reports the error.
             _ if self.budget.is_exceeded() => {}
@@ -20,41 +38,34 @@ impl ComposeLayers<'_> {
                     let _ = self.budget.charge(replaced.text.len().saturating_sub(text.len()));
                     *text = replaced.text;
                     for name in replaced.unset {
-                        let message = format!(
-                            "{path}: the variable {name} has no value; using an empty string"
-                        );
                         let origin = self.sources.origin(line);
-                        self.warnings.push(Diagnostic::at(origin, message));
+                        self.unset.push(UnsetVariable { name, origin, path: path.clone() });
                     }
                 }
                 Err(error) => {
                     let help = match error {
                         InterpolationError::Required { .. } => {
-                            self.missing_required.push(path.to_owned());
+                            self.missing_required.push(path.clone());
                             HELP
                         }
                         InterpolationError::Invalid(_) => "",
                     };
-                    let error = InvalidValue::new(format!("{path}: {error}"), help);
-                    self.problems.add(line, error);
+                    let error = InvalidValue::new(error.to_string(), help);
+                    self.problems.add_with_path(line, path.clone(), error);
                     return false;
                 }
             },
             YamlValue::List(items) => {
                 let mut index = 0..;
                 items.retain_mut(|item| {
-                    let path = format!("{path}[{}]", index.next().unwrap_or(0));
+                    let path = path.clone().index(index.next().unwrap_or(0));
                     self.replace(&path, item.line, item)
                 });
             }
             YamlValue::Map(entries) => entries.retain_mut(|(key, node)| {
-                let path = match path {
-                    // Extension fields are interpolated where an alias uses them.
-                    "" if key.text.starts_with("x-") => return true,
-                    "" => key.text.clone(),
-                    path => format!("{path}.{}", key.text),
-                };
-                self.replace(&path, key.line, node)
+                // Extension fields are interpolated where an alias uses them.
+                let is_extension = path.is_empty() && key.text.starts_with("x-");
+                is_extension || self.replace(&path.clone().key(&key.text), key.line, node)
             }),
             YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => {}
         }
@@ -66,22 +77,20 @@ impl ComposeLayers<'_> {
 /// only follow from a missing required variable at one of the paths `missing_required`.
 pub(super) fn explain(
     mut problems: Diagnostics,
-    warnings: &[Diagnostic],
-    missing_required: &[String],
+    unset: &[UnsetVariable],
+    missing_required: &[KeyPath],
 ) -> Diagnostics {
-    problems.0.retain(|one| {
-        let path = one.message.split(": ").next().unwrap_or_default();
-        let mut parts = missing_required.iter().filter_map(|cause| cause.strip_prefix(path));
-        !parts.any(|rest| rest.starts_with('.'))
+    problems.0.retain(|Diagnostic { path, .. }| {
+        let mut suffixes =
+            missing_required.iter().filter_map(|cause| cause.0.strip_prefix(&*path.0));
+        path.is_empty() || !suffixes.any(|suffix| matches!(suffix, [PathSegment::Key(_), ..]))
     });
-    for problem in &mut problems.0 {
-        let path = problem.message.split(": ").next();
-        let has_same_location = |warning: &&Diagnostic| {
-            warning.origin == problem.origin && warning.message.split(": ").next() == path
+    for problem in problems.0.iter_mut().filter(|problem| !problem.path.is_empty()) {
+        let has_same_location = |variable: &&UnsetVariable| {
+            problem.origin.as_ref() == Some(&variable.origin) && problem.path == variable.path
         };
-        if let Some(warning) = warnings.iter().find(has_same_location) {
-            let reason = warning.message.split_once(": ");
-            problem.help = reason.map(|(_, reason)| reason.to_owned());
+        if let Some(variable) = unset.iter().find(has_same_location) {
+            problem.help = Some(variable.reason());
         }
     }
     problems
