@@ -141,6 +141,9 @@ phases:
       sequence:
         - {requests: 12, status: 502}
 
+# The last phase expects that the system does not recover.
+recovery: false
+
 invariants:
   - every-request-answered
 

@@ -51,8 +51,6 @@ invariants:
 variants:
   local:
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
-    # This mode does not use the store, so a fault on the store is inconclusive.
-    expected: {verdict: inconclusive}
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
     expected: {failures: [bank/balances-sum-to-zero, bank/acknowledged-exactly-once]}

@@ -71,7 +71,7 @@ invariants:
   - postgres/available: {within: 5s}
   - postgres/alerts: {expect: [{alert: pg_down, phase: fault, fires_within: 60s, resolves_within: 60s}]}
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}
 
 variants:
   races:

@@ -71,7 +71,7 @@ invariants:
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 2s}
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}
 
 variants:
   short: {}

@@ -117,4 +117,4 @@ variants:
       - postgres/no-failback: {within: 60s}
       - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
       - postgres/available: {within: 130s}
-    default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+    exits: {'weather*': never}

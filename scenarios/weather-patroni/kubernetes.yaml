@@ -54,7 +54,7 @@ phases:
     expect:
       success: 100%
 
-default_properties: {no-unexpected-exit: {strict: 'weather-api*'}}
+exits: {'weather-api*': never}
 
 variants:
   degrade: {}

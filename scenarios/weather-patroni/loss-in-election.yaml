@@ -70,7 +70,7 @@ invariants:
   - postgres/no-failback: {within: 60s}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}
 
 variants:
   25-percent: {}

@@ -72,7 +72,7 @@ invariants:
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 45s}
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}
 
 variants:
   short: {}

@@ -31,4 +31,4 @@ phases:
     steps:
       - {at: 5s, kill: [pg0, pg1], for: 40s}
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}

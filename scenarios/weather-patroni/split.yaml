@@ -70,7 +70,7 @@ invariants:
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 35s}
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}
 
 variants:
   leader-in-the-minority: {}

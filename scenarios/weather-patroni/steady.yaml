@@ -54,7 +54,7 @@ invariants:
   - postgres/available: {within: 1s}
   - postgres/alerts
 
-default_properties: {no-unexpected-exit: {strict: 'weather*'}}
+exits: {'weather*': never}
 
 variants:
   two: {}

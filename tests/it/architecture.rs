@@ -181,6 +181,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             "squall-platform-simulated",
             &[
                 "squall-chaos",
+                "squall-check",
                 "squall-compose",
                 "squall-container",
                 "squall-kubernetes",
@@ -199,6 +200,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             "squall-platform-common",
             &[
                 "squall-antithesis",
+                "squall-check",
                 "squall-container",
                 "squall-fault",
                 "squall-host",
@@ -256,6 +258,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         (
             "squall-discovery",
             &[
+                "squall-check",
                 "squall-compose",
                 "squall-container",
                 "squall-host",
@@ -291,6 +294,9 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         (
             "squall-testbed",
             &[
+                "squall-check",
+                "squall-platform-docker",
+                "squall-platform-kubernetes",
                 "squall-compose",
                 "squall-container",
                 "squall-discovery",
@@ -517,7 +523,7 @@ fn tests_reuse_the_dependencies_that_cargo_run_has_built() {
     let run = &built(&["--edges=no-dev"]) | &built(&["--edges=no-dev", "--features=all"]);
     let test = built(&["--workspace"]);
     // These have features that only tests enable, and few dependents.
-    let rebuilt = ["squall-cli", "squall-explore", "squall-service"];
+    let rebuilt = ["squall-cli", "squall-explore", "squall-service", "squall-testbed"];
     let differ =
         run.difference(&test).filter(|line| !rebuilt.contains(&line.split(' ').next().unwrap()));
     let differ = Vec::from_iter(differ);

@@ -50,7 +50,7 @@ fn hung_disk_fails_only_requests_that_need_it() {
         let record = run("on", &phases);
         let from_us = record.summary.phases[1].from_ms * 1000;
         let share = |client: &str| {
-            let sent = record.requests.iter();
+            let sent = record.counted_requests();
             let sent = sent.filter(|s| s.client.as_str() == client && s.sent_us >= from_us);
             let ok = sent.clone().filter(|sample| sample.is_ok()).count();
             ok as f64 / sent.count() as f64

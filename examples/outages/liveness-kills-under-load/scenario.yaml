@@ -29,7 +29,7 @@ phases:
     for: 25s
     expect: {success: '>= 99%'}
 
-default_properties: {no-unexpected-exit: {strict: 'api*'}}
+exits: {'api*': never}
 
 expected: {failures: [success in "normal load again", no-unexpected-exit]}
 

@@ -19,7 +19,7 @@ phases:
     for: 20s
     expect: {success: 100%}
 
-default_properties: {no-unexpected-exit: {strict: api}}
+exits: {api: never}
 
 expected: {failures: [success in "the database is back", no-unexpected-exit]}
 

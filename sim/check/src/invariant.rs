@@ -31,10 +31,7 @@ pub trait InvariantCheck:
     /// Whether the invariant is a checker of the operations that a workload reports.
     const CHECKS_HISTORY: bool = false;
 
-    /// False if the invariant only verifies the coverage of a run. It then tests no fault.
-    const CAN_FAIL: bool = true;
-
-    /// Checks the invariant against a run's requests, events and scope. An error explains
+    /// Checks the invariant against a run's requests and events. An error explains
     /// why the result is inconclusive.
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
 
@@ -67,11 +64,6 @@ impl Invariant {
     /// Returns true if the invariant is a checker of the operations that a workload reports.
     pub fn checks_history(&self) -> bool {
         self.0.checks_history()
-    }
-
-    /// See [`InvariantCheck::CAN_FAIL`].
-    pub fn can_fail(&self) -> bool {
-        self.0.can_fail()
     }
 
     /// See [`InvariantCheck::final_reads`].
@@ -154,7 +146,6 @@ impl Debug for Invariant {
 pub(crate) trait DynInvariant: Any + Debug + Send + Sync {
     fn name(&self) -> &'static str;
     fn checks_history(&self) -> bool;
-    fn can_fail(&self) -> bool;
     fn final_reads(&self) -> Option<FinalReads>;
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
     fn bind(&mut self, requirements: &mut InvariantRequirements<'_>);
@@ -171,10 +162,6 @@ impl<T: InvariantCheck> DynInvariant for T {
 
     fn checks_history(&self) -> bool {
         T::CHECKS_HISTORY
-    }
-
-    fn can_fail(&self) -> bool {
-        T::CAN_FAIL
     }
 
     fn final_reads(&self) -> Option<FinalReads> {

@@ -1,4 +1,5 @@
-//! Invariants: properties of a whole run that are checked against its record.
+//! The [`verdict`] of a run, and invariants: properties of a whole run that are checked against its
+//! record.
 //!
 //! An invariant is a type that implements [`InvariantCheck`]; its fields are the parameters that a
 //! scenario file can set. This crate contains the generic invariants, one per file. Those of a
@@ -6,6 +7,8 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | [`verdict`] | the table of built-in checks, and the function that decides the verdict |
+//! | [`symptom`] | the error message in a program's output |
 //! | `invariant` | the [`InvariantCheck`] trait and the type-erased [`Invariant`] |
 //! | `registry` | parsing invariants by name, and their JSON schema |
 //! | `result` | the result of a check |
@@ -39,7 +42,9 @@ pub mod requests;
 pub mod requirements;
 mod result;
 mod run;
+pub mod symptom;
 pub mod targets;
+pub mod verdict;
 pub mod workload_log;
 
 use squall_units::Time;

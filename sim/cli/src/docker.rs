@@ -6,15 +6,17 @@ use squall_platform_common::CleanupReport;
 use squall_platform_docker::Error;
 use squall_record::RunRecord;
 use squall_runner::{ProgressListener, RunOptions};
-use squall_scenario::{ScenarioPlan, Secrets};
+use squall_scenario::Secrets;
+use squall_testbed::PlannedRun;
 
 use crate::exit::{CommandExit, print_masked_error, print_stderr, reject_input};
 
 pub(crate) fn run(
-    plan: &ScenarioPlan,
+    run: &PlannedRun,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, CommandExit> {
+    let plan = &run.plan;
     squall_platform_docker::check(plan)
         .map_err(|errors| reject_input(plan.secrets.masked_errors(errors)))?;
     print_stderr(if plan.permissions.forbids_builds {
@@ -22,8 +24,7 @@ pub(crate) fn run(
     } else {
         "note: images are pulled or built first, which can take minutes; `--no-build` prevents builds"
     });
-    squall_platform_docker::run(plan, options, progress)
-        .map_err(|error| report_error(error, &plan.secrets))
+    run.run_on_docker(options, progress).map_err(|error| report_error(error, &plan.secrets))
 }
 
 /// Removes resources left behind by killed runs. The error is a user-facing message.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use squall_platform_kubernetes::{ClusterContext, Error};
 use squall_record::{RunRecord, option_words};
 use squall_runner::{ProgressListener, RunOptions};
-use squall_scenario::{ScenarioPlan, Secrets};
+use squall_scenario::Secrets;
+use squall_testbed::PlannedRun;
 
 use crate::exit::{CommandExit, bad_input, print_masked_error, print_stderr, reject_input};
 
@@ -20,7 +21,7 @@ pub(crate) fn replay_options(context: &ClusterContext) -> Vec<String> {
 }
 
 pub(crate) fn run(
-    plan: &ScenarioPlan,
+    run: &PlannedRun,
     context: &ClusterContext,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
@@ -29,8 +30,8 @@ pub(crate) fn run(
         "note: on the cluster `{}`; images that its nodes lack are loaded first, which can take minutes",
         context.name()
     ));
-    squall_platform_kubernetes::run(plan, context, options, progress)
-        .map_err(|error| report_error(error, &plan.secrets))
+    run.run_on_kubernetes(context, options, progress)
+        .map_err(|error| report_error(error, &run.plan.secrets))
 }
 
 fn report_error(error: Error, secrets: &Secrets) -> CommandExit {

@@ -283,12 +283,12 @@ fn run_once(
     let mut record = match platform {
         PlatformKind::Docker => {
             run_options = option_words("--on", "docker");
-            docker::run(plan, &options, progress).inspect_err(|_| print_partial_log())?
+            docker::run(run, &options, progress).inspect_err(|_| print_partial_log())?
         }
         PlatformKind::Kubernetes => {
             let context = kubernetes::context(args.context.as_deref())?;
             run_options = kubernetes::replay_options(&context);
-            kubernetes::run(plan, &context, &options, progress)
+            kubernetes::run(run, &context, &options, progress)
                 .inspect_err(|_| print_partial_log())?
         }
         PlatformKind::Simulation => {
@@ -300,8 +300,6 @@ fn run_once(
     record.origin.replay = Some(Replay { run_options, ..replay.clone() });
     if is_simulated {
         record.origin.containers = containers;
-    } else {
-        plan.add_unmet_commands(&mut record.summary);
     }
     record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(origin::build_info());

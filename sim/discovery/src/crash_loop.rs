@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use squall_inspect::TrafficLog;
 use squall_record::{Event, Log, Name, TimedEvent, pod_name};
-use squall_runner::diagnosis::last_error;
 use squall_runner::journal::Journal;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -14,23 +13,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of consecutive crashes that make a crash loop.
 const CRASHES_MIN: usize = 3;
 
-/// How long the other containers must have made no progress, unless all of them are servers.
-const SETTLED_US: u64 = 5_000_000;
-
-/// Like [`SETTLED_US`], if the error suggests that the container waits for a dependency.
-const SETTLED_WITH_DEPENDENCY_US: u64 = 40_000_000;
-
-const DEPENDENCY_WORDS: [&str; 9] = [
-    "conn",
-    "resol",
-    "host",
-    "name or service",
-    "enotfound",
-    "eai_again",
-    "timeout",
-    "unavailable",
-    "starting up",
-];
+/// How long the other containers must have made no progress. A server that accepts
+/// connections may still be starting.
+const SETTLED_US: u64 = 40_000_000;
 
 /// Completes with a description when a container is in a crash loop.
 pub(crate) async fn detect(journal: &Journal, traffic: &TrafficLog) -> String {
@@ -70,16 +55,10 @@ fn find(events: &[TimedEvent], log: &Log, servers: &BTreeMap<Name, u64>) -> Opti
     };
     let output_us = log.output().rfind(|line| is_initializing(&line.host)).map(|one| one.at_us);
     let progress_us = servers.values().copied().chain(output_us).fold(progress_us, u64::max);
-    let may_progress = started.iter().any(|host| is_initializing(host));
-    let idle_us = if may_progress { SETTLED_US } else { 0 };
     crashes.iter().find_map(|(host, crashes)| {
         let recent = Vec::from_iter(crashes.iter().filter(|(at_us, _)| *at_us > progress_us));
         let (last_us, status) = **recent.last().filter(|_| recent.len() >= CRASHES_MIN)?;
-        let lines = Vec::from_iter(log.output().filter(|line| line.host == **host));
-        let error = last_error(&lines).unwrap_or_default().to_ascii_lowercase();
-        let needs_dependency = DEPENDENCY_WORDS.iter().any(|word| error.contains(word));
-        let settled_us = if needs_dependency { SETTLED_WITH_DEPENDENCY_US } else { idle_us };
-        (last_us >= progress_us + settled_us)
+        (last_us >= progress_us + SETTLED_US)
             .then(|| format!("{host} exited {} times, with status {status}", crashes.len()))
     })
 }
@@ -90,11 +69,11 @@ mod tests {
 
     use super::*;
 
-    /// `api` crashes with `error` every 3 s, and `migrate` logs until `migration_s`.
-    fn is_crash_loop(crashes: u64, error: &str, migration_s: u64) -> bool {
+    /// `api` crashes every 3 s, and `migrate` logs until `migration_s`.
+    fn is_crash_loop(crashes: u64, migration_s: u64) -> bool {
         let crash = |n| TimedEvent::new(n * 3_000_000, "api", Event::ContainerExited(1));
         let line = |at_s: u64, host: &str, text: &str| Line::new(at_s * 1_000_000, host, text);
-        let lines = vec![line(0, "api", error), line(migration_s, "migrate", "applying")];
+        let lines = vec![line(migration_s, "migrate", "applying")];
         let start = TimedEvent::new(0, "migrate", Event::ContainerStarted);
         let events = Vec::from_iter([start].into_iter().chain((1..=crashes).map(crash)));
         find(&events, &Log { lines, dropped: 0 }, &BTreeMap::new()).is_some()
@@ -102,10 +81,8 @@ mod tests {
 
     #[test]
     fn crashes_count_only_when_nothing_else_can_explain_them() {
-        assert!(is_crash_loop(3, "KeyError: 'KEY'", 0));
-        assert!(!is_crash_loop(2, "KeyError: 'KEY'", 0));
-        assert!(!is_crash_loop(5, "Error: no table users", 14));
-        assert!(!is_crash_loop(10, "Error: connect ECONNREFUSED", 0));
-        assert!(is_crash_loop(14, "Error: connect ECONNREFUSED", 0));
+        assert!(!is_crash_loop(13, 0));
+        assert!(is_crash_loop(14, 0));
+        assert!(!is_crash_loop(14, 14));
     }
 }

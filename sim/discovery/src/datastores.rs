@@ -1,11 +1,14 @@
-//! Chooses the faults that test the durability of a service that stores written values.
+//! Finds the well-known datastores of a system, and chooses the faults that test the durability of a
+//! service that stores written values.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use squall_compose::plan::ServicePlan;
 use squall_compose::{ComposeMount, MountSource};
+use squall_container::images::{self, ImageKind};
 use squall_kubernetes::plan::WorkloadKind;
+use squall_record::Implementation;
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 use crate::Discovery;
@@ -16,6 +19,26 @@ use crate::text::{list, quote, seconds};
 /// Time from a power loss until the next one, in addition to the measured startup, in seconds. It
 /// exceeds the timeout of a write that the power loss interrupts.
 const POWER_CYCLE_S: u64 = 12;
+
+/// Returns the services with a well-known server that is not a proxy and does not only monitor.
+pub(crate) fn well_known(plan: &ScenarioPlan) -> Vec<String> {
+    let is_datastore = |unit: &&OutlineUnit| {
+        let all = plan.outline.containers.iter();
+        let mut containers = all.filter(|it| it.name.split('/').next() == Some(&unit.name));
+        containers.any(|it| {
+            let is_emulated = it.implementation == Implementation::Emulator;
+            let by_image = it.image.as_deref().and_then(images::known);
+            let known = by_image.or_else(|| images::known(&it.program).filter(|_| is_emulated));
+            known.is_some_and(|it| {
+                matches!(it.kind, ImageKind::Server | ImageKind::Emulated(_))
+                    && !it.is_proxy
+                    && !it.is_monitoring
+            })
+        })
+    };
+    let units = plan.outline.units.iter().filter(|unit| is_target(plan, unit));
+    units.filter(is_datastore).map(|unit| unit.name.clone()).collect()
+}
 
 /// Adds a power loss and a replacement of `unit`, as far as the other faults do not cover them.
 pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to: &mut FaultPlan) {

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use squall_check::verdict::Check;
 use squall_host::{Mutex, Program, ProgramInfo};
 use squall_inspect::{TrafficLog, record_http};
 use squall_learn::ProbeActivity;
 use squall_learn::source::{LOCALHOST, SourceRequest, main_requests, parse_exchange};
 use squall_platform_simulated::ContainerExec;
-use squall_record::{HttpResult, Name, RunRecord, THE_SYSTEM_STARTS, Verdict};
+use squall_record::{HttpResult, Name, RunRecord, THE_SYSTEM_STARTS};
 use squall_runner::call_inventory::CallSink;
 use squall_runner::evidence::Evidence;
 use squall_runner::journal::Journal;
-use squall_runner::runner::SETUP_COMPLETES;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
 use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, PhaseLength, ScenarioPhase};
 use squall_scenario::timeline::Timeline;
@@ -187,8 +187,10 @@ fn record_test(
     Ok((main_requests(requests, |host| host == service), record))
 }
 
-/// Returns the plan with this scenario, and the startup timeout that the manifests allow.
+/// Returns the plan with this scenario, and the startup timeout that the manifests allow. It has no
+/// quiet period and no negative control, because its verdict is not used.
 fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
+    (scenario.recovery, scenario.negative_control) = (None, Some(Vec::new()));
     scenario.system.startup_timeout =
         entry::declared_startup(plan).clamp(DEFAULT_STARTUP_TIMEOUT, STARTUP_TIMEOUT_MAX);
     let timeline = Arc::new(Timeline::new(&scenario));
@@ -196,7 +198,8 @@ fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
 }
 
 fn setup_error(record: &RunRecord) -> Option<String> {
-    let check = record.summary.invariants.iter().find(|one| one.name == SETUP_COMPLETES)?;
+    let check =
+        record.summary.invariants.iter().find(|one| one.name == Check::SetupCompletes.name())?;
     Some(format!("the setup failed: {}", check.detail))
 }
 
@@ -204,7 +207,6 @@ fn inconclusive(plan: &ScenarioPlan, mut record: RunRecord, cause: String) -> Di
     record.summary.unsupported.push(cause);
     record.summary.invariants.clear();
     record.summary.phases.clear();
-    record.summary.verdict = Verdict::Inconclusive;
     plan.secrets.mask(&mut record);
     DiscoveryOutcome::NoWorkingRequest(Box::new(record))
 }

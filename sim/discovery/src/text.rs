@@ -11,7 +11,7 @@ use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
 use crate::faults::{self, FaultPlan, KILL_S};
 use crate::phases::{FaultPhase, PhaseWriter};
-use crate::{Discovery, SelectedRequest, write_calls};
+use crate::{Discovery, SelectedRequest, datastores, write_calls};
 
 /// Time allowed for recovery in addition to the measured startup, in seconds. Proxies and
 /// connection pools commonly wait for 10 s before they retry a server.
@@ -91,7 +91,10 @@ phases:
 {phases}{final_phase}
 invariants:
 {invariants}  - recovers: {{within: {within_s}s}}
-",
+
+# A generated fault may match nothing.
+allow_ineffective_faults: true
+{negative_control}",
             name = quote(&plan.scenario.name),
             description = self.description(recovery_s, &faults, allows_writes),
             system = self.system(plan, system),
@@ -100,6 +103,7 @@ invariants:
             final_phase = writes.final_phase,
             concurrent_writes = writer.concurrent_writes(),
             invariants = writes.invariants,
+            negative_control = negative_control(plan, has_datastores),
         )
     }
 
@@ -134,6 +138,18 @@ invariants:
         let first = lines.next().into_iter();
         first.chain(lines.take_while(|line| line.starts_with(' '))).collect()
     }
+}
+
+/// Returns the key that requires the checks to fail without the system's datastores. Writes that are
+/// read back cannot pass without the services that store them, so they need no control.
+fn negative_control(plan: &ScenarioPlan, verifies_writes: bool) -> String {
+    let names = datastores::well_known(plan);
+    if verifies_writes || names.is_empty() {
+        return String::new();
+    }
+    let comment =
+        "# The checks must fail without these services. Otherwise add a client that uses them.";
+    format!("{comment}\nnegative_control: [{}]\n", list(&names))
 }
 
 fn client(plan: &ScenarioPlan, request: &SelectedRequest, index: usize, rate: u64) -> String {

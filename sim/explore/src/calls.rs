@@ -8,7 +8,7 @@ use squall_record::calls::{CallFault, CallFaultKind, CallRow, CallTarget, Distin
 use squall_runner::call_inventory::fault_step;
 use squall_scenario::Scenario;
 use squall_scenario::file::explore::ExploreFault;
-use squall_scenario::file::{ExecStep, PhaseLength, ScenarioPhase, StepAction};
+use squall_scenario::file::{ExecStep, PhaseLength, ScenarioPhase};
 
 use crate::generate::can_crash;
 use crate::layout::SystemLayout;
@@ -19,15 +19,8 @@ const RECOVERY: Duration = Duration::from_secs(30);
 /// Removes the faults of a scenario. Also removes its expectations, which are written for those
 /// faults: one that allows no failed request would fail with any lost message.
 pub(crate) fn remove_faults(scenario: &mut Scenario) {
-    for phase in &mut scenario.phases {
-        phase.steps.retain(|step| match &step.action {
-            StepAction::Exec(exec) => exec.affects.is_none(),
-            StepAction::Load(_) => true,
-            StepAction::Fault(..) | StepAction::Chaos(_) | StepAction::Heal(_) => false,
-        });
-        phase.explore = None;
-        phase.expect.clear();
-    }
+    scenario.remove_faults();
+    scenario.phases.iter_mut().for_each(|phase| phase.expect.clear());
     scenario.expected_failures.clear();
     (scenario.verdict, scenario.finding, scenario.allow_failure) = (Verdict::Passed, None, None);
     scenario.allow_ineffective_faults = false;

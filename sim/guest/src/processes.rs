@@ -68,8 +68,6 @@ pub(crate) struct GuestProcess {
     is_aborted_externally: bool,
     /// Whether the process is init and has sent itself a SIGABRT, which Linux discarded.
     has_discarded_abort: bool,
-    /// Whether a disk fault has made an operation of the process fail.
-    pub(crate) has_disk_error: bool,
 }
 
 impl Processes {
@@ -92,7 +90,6 @@ impl Processes {
             exit_status: None,
             is_aborted_externally: false,
             has_discarded_abort: false,
-            has_disk_error: false,
         };
         self.table.push(process);
         self.table.len() - 1

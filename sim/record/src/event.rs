@@ -20,8 +20,7 @@ pub enum Event {
     Healed(String),
     /// A step ran this command in a container.
     Ran(String),
-    /// The scenario is over, and the run continues only for final reads, or until its services
-    /// have recovered.
+    /// The scenario is over, and the run continues only for the quiet period and final reads.
     ScenarioEnded,
 
     ContainerStarted,
@@ -33,18 +32,10 @@ pub enum Event {
     ProcessCrashed {
         program: String,
         signal: String,
-        /// The time since the process was created.
-        #[serde(default)]
-        age_us: u64,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        disk_error: Option<DiskErrorRecipient>,
     },
     /// The container's init called `abort`. Linux discards that SIGABRT, so the exit status is that
     /// of another signal.
-    InitAborted {
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        disk_error: Option<DiskErrorRecipient>,
-    },
+    InitAborted,
     /// The kubelet restarts a container because its liveness or startup probe failed.
     Unhealthy,
     /// A process exited with this error.
@@ -53,16 +44,6 @@ pub enum Event {
     ServerChanged(String),
     /// An informational message that only appears in reports.
     Note(String),
-}
-
-/// Which process of a container had received an error from a disk fault at the time of a crash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum DiskErrorRecipient {
-    /// The process that crashed.
-    ThisProcess,
-    /// Only other processes.
-    OtherProcess,
 }
 
 /// Classifies an event as a fault, a repair or neither.
@@ -142,7 +123,7 @@ impl fmt::Display for Event {
             Self::ProcessCrashed { program, signal, .. } => {
                 write!(f, "`{program}` crashed with {signal}")
             }
-            Self::InitAborted { .. } => f.write_str("the main process aborted"),
+            Self::InitAborted => f.write_str("the main process aborted"),
             Self::Unhealthy => f.write_str("Unhealthy: container will be restarted"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
             Self::Fault { description: text, .. }

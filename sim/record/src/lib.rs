@@ -22,6 +22,7 @@
 //! | [`test_timing`] | whether a test failed during a fault or after healing |
 //! | [`activity`] | what the target of a fault was doing |
 //! | `preemption` | when guest threads were preempted |
+//! | `rejected_syscall` | a syscall that a guest could not make |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request or value through the system |
@@ -38,8 +39,8 @@
 //! | [`text`] | visits the strings of a record, to mask them |
 //! | [`untrusted`] | makes program output safe to print |
 //!
-//! Times are virtual and relative to the start of the run. Out of scope: evaluating checks (apart
-//! from combining results into a verdict), formatting, and simulator types.
+//! Times are virtual and relative to the start of the run. Out of scope: evaluating checks,
+//! formatting, and simulator types.
 
 pub mod activity;
 pub mod anomaly;
@@ -63,6 +64,7 @@ pub mod origin;
 mod preemption;
 pub mod process;
 pub mod property;
+mod rejected_syscall;
 mod replay;
 pub mod request;
 pub mod request_trace;
@@ -78,6 +80,7 @@ pub mod untrusted;
 pub mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -87,7 +90,7 @@ pub use branch::Branch;
 pub use change::{Pod, Pods, State, StateChange};
 pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
-pub use event::{Cause, DiskErrorRecipient, Event};
+pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
 pub use failed_check::FailedCheck;
 pub use fault_effect::FaultEffects;
@@ -99,6 +102,7 @@ pub use origin::{BuildInfo, Origin};
 pub use preemption::Preemption;
 pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
+pub use rejected_syscall::{RejectedSyscall, RejectionKind};
 pub use replay::{Invocation, Replay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::{RequestTrace, ValueTrace};
@@ -140,10 +144,18 @@ pub struct RunRecord {
     /// Which hosts communicated. `None` on the real platforms, which cannot observe that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contacts: Option<BTreeSet<Contact>>,
-    /// When descendants of each container's main process were killed or exited with a non-zero
-    /// status, in time order. Recorded only in the simulation. Long lists lose part of their middle.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub child_failures_us: BTreeMap<Name, Vec<u64>>,
+    /// From the end of healing to the end of the quiet period, if the run had one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quiet_period_us: Option<Range<u64>>,
+    /// The end of the run, before the system is torn down. `None` if the system did not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_us: Option<u64>,
+    /// The distinct syscalls that guests could not make, in order of first use.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rejected_syscalls: Vec<RejectedSyscall>,
+    /// Describes the load of the local machine, if it was overloaded during a run on a real platform.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overload: Option<String>,
     /// What containers were doing at the first kills, pauses, power losses and failpoints, in time
     /// order. Recorded only in the simulation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_fault::{Fault, ProcessAction, ProcessSignal};
+use squall_fault::{Fault, ProcessAction};
 
 use crate::{Event, Name, Pod, Pods, RunRecord, State, TimedEvent};
 
@@ -16,14 +16,10 @@ pub struct ProcessLife<'a> {
     /// The last state of its pod or Compose container.
     pub pod: Option<&'a Pod>,
     pub started_us: u64,
-    /// The last signal that a step sent to it without the intent to terminate it, and when.
-    pub signal: Option<(ProcessSignal, u64)>,
     /// What requested or forced its termination. `None` if nothing did.
     pub terminator: Option<Terminator>,
     /// `None` if it was still running at the end.
     pub exit: Option<ProcessExit>,
-    /// The last fault that affected it, and from which it had not recovered when it ended.
-    pub fault: Option<&'a TimedEvent>,
 }
 
 /// What terminates a process from outside. A status does not show this: a Go program that runs as
@@ -58,7 +54,7 @@ impl<'a> ProcessLife<'a> {
     }
 
     /// Returns the lives in the order in which they started, without init containers that completed.
-    pub(crate) fn all(record: &'a RunRecord, pods: &Pods<'a>) -> Vec<Self> {
+    pub fn all(record: &'a RunRecord, pods: &Pods<'a>) -> Vec<Self> {
         let mut builder = LifeBuilder::default();
         let mut changes = record.changes.iter().peekable();
         for event in &record.events {
@@ -107,15 +103,12 @@ impl<'a> LifeBuilder<'a> {
                 life.exit = Some(ProcessExit { is_restarted: true, ..exit });
             }
             let (pod, started_us) = (pods.get(host.as_str()), *at_us);
-            let (signal, terminator, exit, fault) = (None, None, None, None);
             self.lives.push(ProcessLife {
                 container: host,
                 pod,
                 started_us,
-                signal,
-                terminator,
-                exit,
-                fault,
+                terminator: None,
+                exit: None,
             });
         }
         let Some(&index) = self.latest.get(host) else { return };
@@ -162,10 +155,7 @@ impl<'a> LifeBuilder<'a> {
                 (true, Some(_)) => _ = self.cancelled.insert(index),
                 (true, None) if is_indirect => _ = self.removable.insert(index),
                 (true, None) => life.terminator = Some(Terminator::Step),
-                (false, None) => {
-                    life.signal = step.event.signal().map(|it| (it, step.at_us)).or(life.signal);
-                }
-                (false, Some(_)) => {}
+                (false, _) => {}
             }
         }
     }

@@ -33,7 +33,7 @@ pub enum PropertyKind {
     Command,
     /// A test in a JUnit XML report passes. A skipped test is unmet.
     Test,
-    /// A built-in property, such as `no-crash`. These alone never make a run pass.
+    /// A built-in property, such as `no-crash`.
     Default,
 }
 

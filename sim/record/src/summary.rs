@@ -23,7 +23,7 @@ pub struct Summary {
     pub platform: PlatformKind,
     /// The seed of all random choices in the run.
     pub seed: u64,
-    /// The combined result of all expectations and invariants.
+    /// The result of the run. Only `squall_check::verdict` sets it.
     pub verdict: Verdict,
     /// What the verdict covers.
     #[serde(default, skip_serializing_if = "Scope::is_empty")]
@@ -53,6 +53,9 @@ pub struct Summary {
     /// of them.
     #[serde(default)]
     pub ignored: Vec<IgnoredSetting>,
+    /// The exits with an error that did not fail the run: one entry per service, with its last output.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exits: Vec<String>,
     /// Warnings about probably unintended behaviour, such as a fault that affected nothing or a
     /// port with no listener.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -131,29 +134,16 @@ impl IgnoredSetting {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// All expectations and invariants passed.
+    /// Every check passed.
     Passed,
     Failed,
-    /// No check failed, but at least one was inconclusive or there were no checks. Also the result
+    /// No check failed, but at least one has no answer. Also the result
     /// of a run that depended on [unsupported](Summary::unsupported) behaviour.
     #[default]
     Inconclusive,
 }
 
 impl Verdict {
-    /// Combines the results of all checks into a verdict. `None` is an inconclusive check.
-    fn from_results(checks: impl IntoIterator<Item = Option<bool>>) -> Self {
-        let (mut has_passed, mut has_inconclusive) = (false, false);
-        for result in checks {
-            match result {
-                Some(false) => return Self::Failed,
-                Some(true) => has_passed = true,
-                None => has_inconclusive = true,
-            }
-        }
-        if has_passed && !has_inconclusive { Self::Passed } else { Self::Inconclusive }
-    }
-
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Passed => "passed",
@@ -193,7 +183,7 @@ pub struct Phase {
     pub longest_outage_ms: Option<f64>,
     /// Results of this phase's expectations.
     pub expectations: Vec<Expectation>,
-    /// Faults in this phase that had no observable effect, so the run did not test them.
+    /// The faults that began in this phase and matched nothing, so the run did not test them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ineffective_faults: Vec<IneffectiveFault>,
     /// Maps each client that sends no load in this phase to the earlier phase that turned its load
@@ -229,12 +219,12 @@ impl MovedRequests {
     }
 }
 
-/// A fault that affected nothing or that no check observed, so the run did not test whether the system tolerates it.
+/// A fault that matched nothing, so the run did not test whether the system tolerates it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IneffectiveFault {
     /// The host or the fault: `redis`, `partition: api and redis`.
     pub what: String,
-    /// Why the fault had no effect, for example that no check observed its target afterwards.
+    /// Why the fault had no effect, for example that no packets were sent on its links.
     pub why: String,
     /// The start of the fault, in microseconds since the start of the run.
     #[serde(default)]
@@ -330,34 +320,11 @@ impl Summary {
         let notes = self.computation_notes.iter();
         notes.fold(self.scope.verdict_suffix(), |suffix, note| format!("{suffix}; {note}"))
     }
-
-    /// Computes the verdict from the expectations and invariants.
-    pub fn compute_verdict(&self) -> Verdict {
-        if !self.unsupported.is_empty() {
-            return Verdict::Inconclusive;
-        }
-        let expectations = self
-            .phases
-            .iter()
-            .flat_map(|phase| &phase.expectations)
-            .map(|expectation| expectation.passed);
-        let invariants = self.invariants.iter().filter(|one| !one.is_passed_default());
-        let invariants = invariants.map(|invariant| invariant.passed);
-        Verdict::from_results(expectations.chain(invariants))
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn run_fails_if_any_check_fails_and_passes_only_if_all_pass() {
-        assert_eq!(Verdict::from_results([Some(true), Some(true)]), Verdict::Passed);
-        assert_eq!(Verdict::from_results([Some(true), None, Some(false)]), Verdict::Failed);
-        assert_eq!(Verdict::from_results([Some(true), None]), Verdict::Inconclusive);
-        assert_eq!(Verdict::from_results([]), Verdict::Inconclusive);
-    }
 
     #[test]
     fn summary_json_has_documented_keys() {

@@ -57,7 +57,10 @@ impl EditText for RunRecord {
             events,
             changes,
             contacts: _,
-            child_failures_us: _,
+            quiet_period_us: _,
+            ended_us: _,
+            rejected_syscalls,
+            overload,
             activities,
             preemptions: _,
             stacks,
@@ -76,6 +79,7 @@ impl EditText for RunRecord {
                 edit_names(editor, Message, [&mut pod.status]);
             }
         }
+        edit(editor, Message, rejected_syscalls.iter_mut().map(|it| &mut it.what).chain(overload));
         activities.edit_text(editor);
         stacks.edit_text(editor);
         log.lines.edit_text(editor);
@@ -93,6 +97,7 @@ impl EditText for Summary {
             unmet,
             ignored,
             scope,
+            exits,
             notes,
             verbose_notes,
             computation_notes,
@@ -126,7 +131,7 @@ impl EditText for Summary {
         edit(
             editor,
             Message,
-            [notes, computation_notes, unsupported, nondeterminism].into_iter().flatten(),
+            [exits, notes, computation_notes, unsupported, nondeterminism].into_iter().flatten(),
         );
     }
 }

@@ -35,6 +35,12 @@ impl<'a> PhaseView<'a> {
 }
 
 impl RunRecord {
+    /// Returns the requests that totals count: all but those of the quiet period, whose length varies.
+    pub fn counted_requests(&self) -> impl Iterator<Item = &RequestRecord> + Clone {
+        let quiet_us = self.quiet_period_us.clone().unwrap_or_default();
+        self.requests.iter().filter(move |it| !quiet_us.contains(&it.sent_us))
+    }
+
     /// Returns a view of each phase.
     pub fn views(&self) -> impl Iterator<Item = PhaseView<'_>> {
         self.summary

@@ -18,13 +18,7 @@ pub(crate) fn detail(record: &RunRecord) -> Option<String> {
         Verdict::Passed => impact::summarize(record),
         Verdict::Failed => describe_checks(summary, Some(false)),
         Verdict::Inconclusive if !summary.unsupported.is_empty() => describe_unsupported(summary),
-        Verdict::Inconclusive => describe_checks(summary, None).or_else(|| {
-            Some(if summary.unmet.is_empty() {
-                "the scenario has no checks; add `expect`, `invariants` or `properties`".to_owned()
-            } else {
-                "the run satisfied none of its properties".to_owned()
-            })
-        }),
+        Verdict::Inconclusive => describe_checks(summary, None),
     }
 }
 

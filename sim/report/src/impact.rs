@@ -20,12 +20,12 @@ const SLOW_US: u64 = 1_000_000;
 pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
     let mut outages = exposures(record);
     outages.retain(|one| one.fault.is_outage() && find_ineffective(record, &one.fault).is_none());
-    let requests = &record.requests;
-    let noun = operation::noun(requests);
-    let failed: Vec<&RequestRecord> = requests.iter().filter(|one| !one.is_ok()).collect();
+    let requests = record.counted_requests();
+    let noun = operation::noun(&record.requests);
+    let failed: Vec<&RequestRecord> = requests.clone().filter(|one| !one.is_ok()).collect();
     if failed.is_empty() {
         let (during, other): (Vec<&RequestRecord>, Vec<&RequestRecord>) =
-            requests.iter().partition(|one| outages.iter().any(|outage| outage.includes(one)));
+            requests.partition(|one| outages.iter().any(|outage| outage.includes(one)));
         let slowest = during.into_iter().max_by_key(|one| one.latency_us)?;
         let baseline_us = other.iter().map(|one| one.latency_us).max().unwrap_or(0);
         let is_slow = slowest.latency_us >= SLOW_US.max(2 * baseline_us);
@@ -34,7 +34,7 @@ pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
         return is_slow
             .then(|| format!("{article} {noun} took {}{targets}", span(slowest.latency_us)));
     }
-    let (count, all) = (failed.len(), requests.len());
+    let (count, all) = (failed.len(), requests.count());
     let plural = if all == 1 { "" } else { "s" };
     let during = failed.iter().copied();
     let during = during.filter(|one| outages.iter().any(|outage| outage.includes(one)));

@@ -67,7 +67,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     if summary.faults_had_no_effect {
         writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
     }
-    for note in summary.notes.iter().chain(&summary.verbose_notes) {
+    for note in summary.exits.iter().chain(&summary.notes).chain(&summary.verbose_notes) {
         let mut lines = note.lines();
         writeln!(out, "\nNote: {}.", Plain(lines.next().unwrap_or_default()))?;
         write_code_block(out, &Vec::from_iter(lines.map(str::to_owned)))?;

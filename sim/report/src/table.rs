@@ -50,8 +50,8 @@ pub struct TableRun {
 pub fn count_requests(record: &RunRecord, client: Option<&str>) -> BTreeMap<String, i64> {
     let mut counts: BTreeMap<String, i64> = FIRST.map(|name| (name.to_owned(), 0)).into();
     let is_selected = |name: &str| client.is_none_or(|client| client == name);
-    let requests = record.requests.iter();
-    for request in requests.filter(|request| is_selected(request.client.as_str())) {
+    for request in record.counted_requests().filter(|request| is_selected(request.client.as_str()))
+    {
         // The outcome names are also the column names.
         for name in [FIRST[0].to_owned(), request.classify().to_string()] {
             *counts.entry(name).or_default() += 1;

@@ -148,6 +148,9 @@ impl<W: Write> TextReport<W> {
         summary::write_stacks(out, record, is_verbose)?;
         summary::write_notes(out, summary, is_verbose)?;
         writeln!(out, "\n{}", verdict_line(record))?;
+        for exit in &summary.exits {
+            writeln!(out, "  {OPEN}{}{OPEN:#}", printable(exit))?;
+        }
         let untested = crate::checks::describe_untested(summary);
         if !untested.is_empty() {
             writeln!(

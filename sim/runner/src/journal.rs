@@ -4,7 +4,6 @@
 //! run record is built from the result. Lines and events are bounded; overflow is counted.
 
 mod activities;
-mod children;
 mod messages;
 mod stacks;
 
@@ -12,14 +11,14 @@ use std::collections::BTreeMap;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
+use squall_check::symptom::LAST_LINES_WINDOW_US;
 use squall_host::Mutex;
-use squall_host::output::MAIN_PROCESS;
 use squall_record::dump::StackDump;
 use squall_record::{
-    Event, Line, Log, Name, Pod, RunRecord, Startup, State, StateChange, TargetActivity, TimedEvent,
+    Event, Line, Log, Name, Pod, RejectedSyscall, RunRecord, Startup, State, StateChange,
+    TargetActivity, TimedEvent,
 };
 
-use crate::message::CallKind;
 pub(crate) use messages::Reports;
 
 const LINES_MAX: usize = 200_000;
@@ -29,9 +28,6 @@ const LINE_BYTES_MAX: usize = 4096;
 
 /// Number of trailing log lines shown to explain why a process exited.
 const LAST_LINES: usize = 3;
-/// When reporting a process's last output, lines that precede its final line by more than this are
-/// omitted, because they may predate a restart.
-pub(crate) const LAST_LINES_WINDOW_US: u64 = 1_000_000;
 
 /// Maximum number of stored events.
 const EVENTS_MAX: usize = 100_000;
@@ -49,7 +45,6 @@ pub struct Journal(Mutex<JournalContents>, Mutex<Reports>, Mutex<Vec<Line>>);
 pub struct JournalContents {
     pub events: Vec<TimedEvent>,
     pub changes: Vec<StateChange>,
-    pub(crate) children: children::ChildLog,
     pub(crate) activities: Vec<TargetActivity>,
     pub(crate) stacks: Vec<StackDump>,
     pub log: Log,
@@ -60,32 +55,9 @@ pub struct JournalContents {
     /// See [`squall_record::Summary::unsupported`].
     pub unsupported: Vec<String>,
     /// The rejected syscalls of each container, in order of first use.
-    pub(crate) rejected_calls: Vec<RejectedCall>,
-    pub(crate) command_failures_us: CommandFailures,
+    pub(crate) rejected_calls: Vec<RejectedSyscall>,
     /// See [`squall_record::Summary::nondeterminism`].
     pub nondeterminism: Vec<String>,
-}
-
-/// When each property first did not hold for a command, by command id and property name.
-pub(crate) type CommandFailures = BTreeMap<u32, BTreeMap<String, u64>>;
-
-/// A syscall that failed because the simulation does not provide it.
-#[derive(Debug)]
-pub(crate) struct RejectedCall {
-    pub(crate) host: Name,
-    pub(crate) what: String,
-    pub(crate) kind: CallKind,
-    /// The first use by each command and after each start of the container, in time order. It is
-    /// never empty.
-    pub(crate) uses: Vec<CallUse>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CallUse {
-    pub(crate) at_us: u64,
-    /// The command that made the call, or [`MAIN_PROCESS`] for all other
-    /// processes, including health checks.
-    pub(crate) command_id: u32,
 }
 
 impl Journal {
@@ -102,17 +74,6 @@ impl Journal {
     pub(crate) fn record(&self, timed: TimedEvent) {
         let JournalContents { events, log, .. } = &mut *self.0.lock();
         push_bounded(events, EVENTS_MAX, log, timed);
-    }
-
-    /// Records that a property did not hold for a command. The main process is ignored.
-    pub(crate) fn record_command_failure(&self, at_us: u64, command_id: u32, property: &str) {
-        if command_id != MAIN_PROCESS {
-            let commands = &mut self.0.lock().command_failures_us;
-            let failures_us = commands.entry(command_id).or_default();
-            if failures_us.len() < EVENTS_MAX {
-                failures_us.entry(property.to_owned()).or_insert(at_us);
-            }
-        }
     }
 
     /// Adds a note to the report, unless it is a duplicate.
@@ -203,15 +164,10 @@ impl Journal {
         read(&inner.events, &inner.log)
     }
 
-    /// Returns a record that has only the events, state changes and failed children so far.
+    /// Returns a record that has only the events and state changes so far.
     pub fn timeline(&self) -> RunRecord {
-        let JournalContents { events, changes, children, .. } = &*self.0.lock();
-        RunRecord {
-            events: events.clone(),
-            changes: changes.clone(),
-            child_failures_us: children.failures_us.clone(),
-            ..RunRecord::default()
-        }
+        let JournalContents { events, changes, .. } = &*self.0.lock();
+        RunRecord { events: events.clone(), changes: changes.clone(), ..RunRecord::default() }
     }
 
     /// Returns a host's last log lines, and the error with which its process exited.

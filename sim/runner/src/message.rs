@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use squall_record::{DiskErrorRecipient, Outcome, PropertyKind};
+use squall_record::{Outcome, PropertyKind, RejectionKind};
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Message {
@@ -12,20 +12,17 @@ pub(crate) enum Message {
     SetupComplete,
     Request(HelperRequest),
     OomKill,
-    InitAbort(Option<DiskErrorRecipient>),
+    InitAbort,
     Crash {
         program: String,
         signal: String,
-        /// The time since the process was created.
-        age_us: u64,
-        disk_error: Option<DiskErrorRecipient>,
     },
     /// Behaviour that the program does not emulate.
     Unsupported(String),
-    /// See [`crate::journal::RejectedCall`].
+    /// See [`squall_record::RejectedSyscall`].
     RejectedCall {
         what: String,
-        kind: CallKind,
+        kind: RejectionKind,
     },
     /// A source of nondeterminism that the program used.
     Nondeterminism(String),
@@ -47,17 +44,6 @@ impl HelperRequest {
     pub(crate) fn is_step(&self) -> bool {
         self.args.first().is_some_and(|command| command == "step")
     }
-}
-
-/// How a syscall that a guest could not make behaves in a real container.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CallKind {
-    /// It works.
-    Unsupported,
-    /// It works, but runtimes make it at every start without depending on it.
-    Probed,
-    /// The container's seccomp profile denies it.
-    Denied,
 }
 
 /// The declaration or one evaluation of an SDK assertion.
@@ -110,16 +96,13 @@ impl Message {
         if json.contains_key("squall_oom_kill") {
             return Ok(Self::OomKill);
         }
-        let disk_error =
-            json.get("with_disk_error").and_then(|it| Deserialize::deserialize(it).ok());
         if json.contains_key("squall_init_abort") {
-            return Ok(Self::InitAbort(disk_error));
+            return Ok(Self::InitAbort);
         }
         if let Some(crash) = json.get("squall_crash") {
             let field = |key: &str| crash[key].as_str().unwrap_or_default().to_owned();
-            let age_us = crash["age_us"].as_u64().unwrap_or_default();
             let (program, signal) = (field("program"), field("signal"));
-            return Ok(Self::Crash { program, signal, age_us, disk_error });
+            return Ok(Self::Crash { program, signal });
         }
         if let Some(Value::String(what)) = json.remove("squall_unsupported") {
             return Ok(Self::Unsupported(what));
@@ -127,9 +110,9 @@ impl Message {
         if let Some(call) = json.get("squall_rejected_call") {
             let what = call["what"].as_str().unwrap_or_default().to_owned();
             let kind = match call["kind"].as_str() {
-                Some("denied") => CallKind::Denied,
-                Some("probed") => CallKind::Probed,
-                _ => CallKind::Unsupported,
+                Some("denied") => RejectionKind::Denied,
+                Some("probed") => RejectionKind::Probed,
+                _ => RejectionKind::Unsupported,
             };
             return Ok(Self::RejectedCall { what, kind });
         }

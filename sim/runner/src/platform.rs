@@ -31,7 +31,7 @@ pub trait Platform: Send + Sync + 'static {
     /// Returns the time since the start of the run, on the platform's clock.
     fn now(&self) -> Duration;
 
-    /// Returns true if time is virtual.
+    /// Returns true if time is virtual, and the platform counts what a fault matches.
     fn is_simulated(&self) -> bool {
         false
     }
@@ -100,8 +100,7 @@ pub trait Platform: Send + Sync + 'static {
         host
     }
 
-    /// Returns the contacts of all hosts so far, or `None` if the platform cannot observe them. It
-    /// then also does not count the packets and operations that a fault affects.
+    /// Returns the contacts of all hosts so far, or `None` if the platform cannot observe them.
     fn contacts(&self) -> Option<BTreeSet<Contact>> {
         None
     }

@@ -1,12 +1,8 @@
 //! Collects the evaluations of properties during a run, and turns them into check results.
 //!
-//! SDK assertions, scenario properties, exit statuses of commands and the default properties
-//! (`defaults`, `exits`, `recovery`) all use the same table. Tests from JUnit XML are in `test_log`.
+//! SDK assertions, scenario properties and exit statuses of commands all use the same table. Tests from
+//! JUnit XML are in `test_log`.
 
-pub(crate) mod defaults;
-mod exits;
-pub(crate) mod recovery;
-pub(crate) mod symptom;
 pub(crate) mod test_log;
 
 use std::collections::BTreeMap;
@@ -63,13 +59,6 @@ impl PropertyTable {
             self.all.push(PropertyState::new(name, kind));
             self.all.len() - 1
         });
-        &mut self.all[index]
-    }
-
-    /// Adds another result for a property, which has failed in a different way.
-    fn repeat(&mut self, name: &str, kind: PropertyKind) -> &mut PropertyState {
-        let index = self.all.len();
-        self.all.push(PropertyState::new(name, kind));
         &mut self.all[index]
     }
 

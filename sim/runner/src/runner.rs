@@ -13,13 +13,13 @@
 //! | `invariants` | checks the invariants of the scenario |
 //! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
-//! | `fault_coverage` | detects faults that the run did not test |
+//! | `fault_coverage` | detects faults that matched nothing |
 //! | `recurring` | removes CronJobs without active pods from the recorded targets of faults |
 //! | `scope` | what the workload exercised |
 //! | `notes` | diagnostics that no check produces |
-//! | `unsupported` | attributes failures to rejected syscalls |
 //!
-//! Out of scope: how operations are performed (see [`Platform`] and [`SystemUnderTest`]).
+//! Out of scope: the verdict, which `squall_check::verdict` decides, and how operations are performed
+//! (see [`Platform`] and [`SystemUnderTest`]).
 
 mod active_faults;
 mod attribution;
@@ -36,19 +36,18 @@ mod requests;
 mod roles;
 mod run;
 mod scope;
-mod unsupported;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
+use squall_check::verdict::{Check, Control};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
-use squall_record::{
-    Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary, THE_SYSTEM_STARTS,
-};
+use squall_record::{Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -63,8 +62,8 @@ use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
 use crate::runner::workload::Workload;
-use squall_scenario::file::Scenario;
 use squall_scenario::file::length::TIMEOUT_SLACK;
+use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
 use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
 use squall_scenario::timeline::Timeline;
 
@@ -92,6 +91,9 @@ pub trait ProgressListener: Send + Sync + 'static {
     /// Called for each phase, in order, once its exact start and end in virtual time are known.
     fn phase_bounds_known(&self, _from: Duration, _to: Duration) {}
 
+    /// Called after the run, before a control that its verdict needs is executed.
+    fn control_started(&self, _control: Control) {}
+
     /// Called when a phase has ended and been checked. Phases are reported in order.
     fn phase_ended(&self, _view: PhaseView<'_>) {}
 }
@@ -101,9 +103,6 @@ impl ProgressListener for () {}
 
 /// How long a workload may keep running after the scenario ends before it counts as hung.
 const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// Name of the check that is inconclusive if the setup does not complete.
-pub const SETUP_COMPLETES: &str = "setup-completes";
 
 const SETUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -141,8 +140,7 @@ pub struct RunnerOutcome {
     coverage: FaultCoverage,
     /// The workload names of the CronJobs.
     recurring: Vec<Name>,
-    /// The names of the workloads that ran on their own hosts.
-    workloads: Vec<Name>,
+    quiet_period_us: Option<Range<u64>>,
     /// When the run ended, or `None` if the system did not start.
     end: Option<Duration>,
 }
@@ -190,7 +188,7 @@ impl Runner {
             run_checks: Vec::new(),
             coverage: FaultCoverage::default(),
             recurring: Vec::new(),
-            workloads: self.workloads.iter().map(|it| it.name.value.as_str().into()).collect(),
+            quiet_period_us: None,
             end: None,
         };
         self.progress.run_started(&self.journal);
@@ -207,17 +205,20 @@ impl Runner {
                     "a step was requested during startup, but steps wait for the first phase";
                 self.journal.add_unsupported("scenario", what);
             }
-            outcome.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
+            outcome.run_checks = vec![Check::SystemStarts.result(Some(false), why)];
             return outcome;
         }
         let generated = match self.set_up().await {
             Ok(generated) => generated,
             Err(reason) => {
-                outcome.run_checks = vec![run_check(SETUP_COMPLETES, None, reason)];
+                outcome.run_checks = vec![Check::SetupCompletes.no_answer(reason)];
                 outcome.end = Some(self.platform.now());
                 return outcome;
             }
         };
+        if self.scenario.control == Some(Control::Negative) {
+            self.stop_tested_services().await;
+        }
         let setup_commands = self.journal.reports().command_count();
         let start = self.platform.now();
         self.progress.system_is_up(start);
@@ -243,21 +244,23 @@ impl Runner {
         let scenario_run =
             ScenarioRun::new(self, &recorder, faults, &commands, scenario_clients, queue);
         outcome.sessions = scenario_run.sessions.clone();
-        let (phases, (run_errors, workload_deadline)) = futures::join!(
+        let (phases, end) = futures::join!(
             self.check_phases(bounds, &recorder),
             scenario_run.run(&timeline, workloads, generated.as_ref(), bounds_sender),
         );
-        (outcome.phases, outcome.run_checks) = (phases, run_errors);
-        let ends = self.await_workloads(workloads, &tallies, workload_deadline).await;
+        (outcome.phases, outcome.run_checks) = (phases, end.run_errors);
+        outcome.quiet_period_us = end.quiet_period_us;
+        let ends = self.await_workloads(workloads, &tallies, end.workload_deadline).await;
         outcome.run_checks.extend(ends);
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
-            outcome.run_checks.push(run_check("assertions-are-collected", None, detail.to_owned()));
+            outcome.run_checks.push(Check::AssertionsAreCollected.no_answer(detail.to_owned()));
         }
         let services = self.system.services();
         let recurring = services.iter().filter_map(|it| self.system.recurring_workload(it));
         outcome.recurring = recurring.map(Name::from).collect();
-        outcome.coverage = std::mem::take(&mut *coverage.lock()).finish(&*self.platform);
+        outcome.coverage = std::mem::take(&mut *coverage.lock());
+        outcome.coverage.end(|_| true, &*self.platform);
         outcome.end = Some(self.platform.now());
         let has_programs = !self.workloads.is_empty()
             || generated.is_some()
@@ -333,6 +336,19 @@ impl Runner {
         }
     }
 
+    /// Stops the services of a negative control. This is not a step, so healing does not undo it.
+    async fn stop_tested_services(&self) {
+        let is_compose = matches!(self.scenario.system.manifests, SystemManifests::Compose(_));
+        for name in self.scenario.negative_control.iter().flatten() {
+            // The kubelet would restart a killed container, and only some workloads can be scaled.
+            let action = if is_compose { ProcessAction::Kill } else { ProcessAction::Pause };
+            if is_compose || self.system.scale(name, 0).await.is_err() {
+                // This fails if no container is running.
+                let _ = self.system.act(name, action).await;
+            }
+        }
+    }
+
     /// Waits until `end` for every workload to exit, and returns a check result for each.
     async fn await_workloads(
         &self,
@@ -354,7 +370,8 @@ impl Runner {
             };
             let passed = matches!(ended, Ok(ContainerExit::Status(0)));
             let detail = format!("{detail}{tally}");
-            results.push(run_check(&format!("{name} ends"), Some(passed), detail));
+            let (name, passed) = (format!("{name} ends"), Some(passed));
+            results.push(Invariant { name, passed, detail, ..Invariant::default() });
         }
         results
     }
@@ -372,16 +389,9 @@ impl Runner {
     }
 }
 
-/// Name of the check that is inconclusive if no fault had any effect.
-const FAULTS_ARE_NOTICED: &str = "faults-are-noticed";
-
-pub fn run_check(name: &str, passed: Option<bool>, detail: String) -> Invariant {
-    Invariant { name: name.to_owned(), passed, detail, ..Invariant::default() }
-}
-
 impl RunnerOutcome {
-    /// Builds the run record, checking the invariants and computing the verdict. The platform
-    /// masks it after adding its own results.
+    /// Builds the run record, with the results of the declared checks. It has no verdict yet, and is
+    /// not masked.
     pub fn into_record(self, measured: RunMeasurements, journal: &Journal) -> RunRecord {
         let contents = journal.take();
         let mut record = RunRecord {
@@ -405,7 +415,9 @@ impl RunnerOutcome {
             events: contents.events,
             changes: contents.changes,
             contacts: self.contacts,
-            child_failures_us: contents.children.failures_us,
+            quiet_period_us: self.quiet_period_us,
+            ended_us: self.end.map(micros),
+            rejected_syscalls: contents.rejected_calls,
             activities: contents.activities,
             stacks: contents.stacks,
             log: contents.log,
@@ -419,46 +431,26 @@ impl RunnerOutcome {
             record.summary.scope = scope::from_record(&record, self.access, active_hosts);
         }
         notes::explain_failed_startup(&mut record);
-        let mut extra_notes = notes::crashed_containers(&record);
-        extra_notes.extend(notes::failure_without_faults(
-            Evidence { record: &record, unlogged_errors: &journal.unlogged_errors() },
-            &self.bodies,
-        ));
-        record.summary.notes.extend(extra_notes);
-        let mut reports = std::mem::take(&mut *journal.reports());
-        let observed_us =
-            declared::observations(&self.scenario, &mut reports, self.workloads, &record);
-        let allows_ineffective = self.scenario.allow_ineffective_faults;
-        let untested_fault = self.coverage.apply(&observed_us, allows_ineffective, &mut record);
+        let evidence = Evidence { record: &record, unlogged_errors: &journal.unlogged_errors() };
+        let note = notes::failure_without_faults(evidence, &self.bodies);
+        record.summary.notes.extend(note);
+        let reports = std::mem::take(&mut *journal.reports());
+        let missed =
+            self.coverage.apply(self.scenario.allow_ineffective_faults, &mut record.summary);
         // After an incomplete setup, each checker would only report that it has no operations.
         let is_set_up = (self.scenario.generated_workload.is_none()
             && self.scenario.system.setup.is_empty())
-            || record.summary.invariants.iter().all(|it| it.name != SETUP_COMPLETES);
+            || record.summary.invariants.iter().all(|it| it.name != Check::SetupCompletes.name());
         let mut results =
             if is_set_up { invariants::check(&self.scenario, &mut record) } else { Vec::new() };
         if let Some(end) = self.end {
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
         }
-        if let Some(why) = untested_fault {
-            for one in
-                results.iter_mut().filter(|one| one.passed == Some(true) && one.property.is_none())
-            {
-                one.passed = None;
-                one.detail += &format!(", but {why}");
-            }
-            results.push(run_check(FAULTS_ARE_NOTICED, None, why.to_string()));
-        }
-        results.extend(self.sessions.results(&self.scenario, &record));
+        results.extend(missed.map(|fault| Check::EveryStepIsDone.no_answer(fault.to_string())));
+        results.extend(self.sessions.results(&self.scenario));
         results.extend(notes::unmatched_values(&self.scenario, &record));
         results.extend(expectations::names::check(&self.scenario, &record));
         record.summary.invariants.extend(results);
-        record.summary.invariants.extend(notes::missing_workload(&self.scenario, &record));
-        unsupported::attribute_failures(
-            &contents.rejected_calls,
-            &contents.command_failures_us,
-            &mut record,
-        );
-        record.summary.verdict = record.summary.compute_verdict();
         record
     }
 }

@@ -14,7 +14,7 @@
 //! | `compose`, `kubernetes` and related keys | [`manifests`] |
 //! | `network`, `links` | [`link`] |
 //! | `cpu`, `tolerance` | `settings` |
-//! | `invariants` | `squall_check` |
+//! | `invariants`, `recovery`, `exits` | `squall_check` |
 //! | `properties`, `default_properties` | [`property`] |
 //! | `commands`, `antithesis` | [`test_template`] |
 //! | `clients` | [`client`] |
@@ -73,6 +73,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_check::verdict::Control;
 use squall_check::{Invariant, InvariantRegistry};
 use squall_container::FileSource;
 use squall_fault::Link;
@@ -97,6 +98,7 @@ pub use raw::schema;
 pub use role::{RoleRule, ScenarioRole};
 pub use selection::ComposeSelection;
 pub use settings::{CpuSettings, ToleranceSettings};
+pub use squall_check::verdict::{ExitRule, Recovery};
 pub use squall_fault::{Fault, KubectlVerb, ProcessAction};
 pub use squall_yaml::Located;
 pub use start_time::StartTime;
@@ -130,7 +132,7 @@ pub struct Scenario {
     pub allow_failure: Option<KnownFailure>,
     /// Set in a file that shrinking has written.
     pub finding: Option<SavedFinding>,
-    /// Whether the run can pass although its faults have no effect. Set for generated faults.
+    /// Whether the run can pass although a step matches nothing. Set for generated faults.
     pub allow_ineffective_faults: bool,
     /// Whether a library test checks the record after the run. A file cannot set this.
     pub has_library_checks: bool,
@@ -152,6 +154,14 @@ pub struct Scenario {
     pub invariants: Vec<Invariant>,
     pub properties: Vec<ScenarioProperty>,
     pub default_properties: DefaultProperties,
+    /// `None` if the system need not recover.
+    pub recovery: Option<Recovery>,
+    /// Patterns of containers, each with whether it is meant to exit.
+    pub exits: Vec<(Located<String>, ExitRule)>,
+    /// The services that the negative control stops. `None` selects the default.
+    pub negative_control: Option<Vec<Located<String>>>,
+    /// Set if this is the control of another scenario. A file cannot set this.
+    pub control: Option<Control>,
     /// A test template that is declared in the file.
     pub commands: Vec<TestCommand>,
     pub antithesis: AntithesisSettings,
@@ -224,6 +234,18 @@ impl Scenario {
     /// Returns the steps of all phases, in file order.
     pub fn steps(&self) -> impl Iterator<Item = &ScenarioStep> {
         self.phases.iter().flat_map(|phase| &phase.steps)
+    }
+
+    /// Removes the steps that inject or heal faults, and the budgets for generated ones.
+    pub fn remove_faults(&mut self) {
+        for phase in &mut self.phases {
+            phase.steps.retain(|step| match &step.action {
+                StepAction::Exec(exec) => exec.affects.is_none(),
+                StepAction::Load(_) => true,
+                StepAction::Fault(..) | StepAction::Chaos(_) | StepAction::Heal(_) => false,
+            });
+            phase.explore = None;
+        }
     }
 
     /// Returns true if a run tracks unsynced data, which a power loss requires.

@@ -15,6 +15,7 @@ mod names;
 mod outline;
 mod permissions;
 mod test_workload;
+mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;

@@ -14,7 +14,7 @@ use crate::file::client::PAGES_MAX;
 use crate::file::load::ClientPaces;
 use crate::file::property::PROPERTY_TIMEOUT;
 use crate::file::{
-    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, RequestPace, Scenario,
+    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, Recovery, RequestPace, Scenario,
     ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
 };
 use crate::units::Time;
@@ -25,7 +25,7 @@ pub struct Timeline {
     pub parts: Vec<TimelinePart>,
     /// Latest possible end of the last timeline segment, from the start of the scenario.
     pub end: Duration,
-    /// Maximum time that commands and properties may need after `end`.
+    /// Maximum time that commands, properties and the quiet period may need after `end`.
     pub overtime: Duration,
 }
 
@@ -184,7 +184,12 @@ fn overtime(scenario: &Scenario) -> Duration {
         Some(PropertySchedule::Every(_)) | None => Duration::ZERO,
     });
     let setup = scenario.system.setup.iter().map(|_| scenario.system.startup_timeout);
-    properties.chain(commands.max()).chain(setup).fold(Duration::ZERO, Duration::saturating_add)
+    let quiet = scenario.recovery.map(|it| it.duration_max().saturating_add(Recovery::BACKOFF_MAX));
+    properties
+        .chain(commands.max())
+        .chain(setup)
+        .chain(quiet)
+        .fold(Duration::ZERO, Duration::saturating_add)
 }
 
 /// Splits the phases into timeline segments. Consecutive fixed-duration phases share a segment;

@@ -4,7 +4,7 @@
 use std::{fmt, io};
 
 use squall_host::Diagnostics;
-use squall_record::{RunRecord, Verdict};
+use squall_record::RunRecord;
 use squall_report::replay::short_hash;
 use squall_report::text::TextReport;
 
@@ -105,12 +105,7 @@ impl Failed {
                 for view in record.views() {
                     text.phase(&view)?;
                 }
-                let summary = &record.summary;
                 text.summary(record)?;
-                if summary.verdict == Verdict::Inconclusive && summary.invariants.is_empty() {
-                    let help = "add expectations with `phase`, `invariant` or `check`";
-                    text.note("help", help)?;
-                }
             }
             Err(error) => text.note("no result", error)?,
         }

@@ -103,6 +103,7 @@ pub use phase::Phase;
 pub use run::Run;
 pub use service::Service;
 pub use squall_check::Invariant;
+pub use squall_check::verdict::{ExitRule, Recovery};
 #[cfg(feature = "cli")]
 pub use squall_cli::{Cli, cli};
 pub use squall_guest::Guest;

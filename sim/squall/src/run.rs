@@ -174,9 +174,7 @@ impl Test {
         if run.values.len() == slots.len() {
             let results: Vec<Invariant> =
                 self.checks.iter().map(|check| evaluate_check(check, &run)).collect();
-            let summary = &mut run.record.summary;
-            summary.invariants.extend(results);
-            summary.verdict = summary.compute_verdict();
+            run.record.summary.invariants.extend(results);
         }
         run.record
     }

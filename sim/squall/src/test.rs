@@ -22,8 +22,8 @@ use squall_host::{
 use squall_record::Verdict;
 use squall_scenario::file::link::network;
 use squall_scenario::file::{
-    self, CpuSettings, DEFAULT_STARTUP_TIMEOUT, Located, StartMode, SystemManifests, SystemSpec,
-    ToleranceSettings,
+    self, CpuSettings, DEFAULT_STARTUP_TIMEOUT, ExitRule, Located, Recovery, StartMode,
+    SystemManifests, SystemSpec, ToleranceSettings,
 };
 use squall_scenario::{ProjectPermissions, Scenario};
 
@@ -93,6 +93,10 @@ impl Test {
             has_library_checks: false,
             properties: Vec::new(),
             default_properties: Default::default(),
+            recovery: Some(Recovery::default()),
+            exits: Vec::new(),
+            negative_control: None,
+            control: None,
             commands: Vec::new(),
             generated_workload: None,
             antithesis: Default::default(),
@@ -292,8 +296,8 @@ impl Test {
         Workload(index, PhantomData)
     }
 
-    /// Adds a fault. A test whose faults all have no effect is inconclusive, unless one of them
-    /// was generated or [`Test::allow_ineffective_faults`] is set.
+    /// Adds a fault. A test with a fault that matches nothing is inconclusive, unless one of its
+    /// faults was generated or [`Test::allow_ineffective_faults`] is set.
     #[track_caller]
     pub fn fault(&mut self, fault: impl Into<Fault>) -> &mut Self {
         self.faults.push((here(), fault.into()));
@@ -309,9 +313,23 @@ impl Test {
         self
     }
 
-    /// Allows the test to pass if its faults have no effect, like the scenario key of this name.
+    /// Allows the test to pass if a fault matches nothing, like the scenario key of this name.
     pub fn allow_ineffective_faults(&mut self) -> &mut Self {
         self.scenario.allow_ineffective_faults = true;
+        self
+    }
+
+    /// Sets the quiet period that must follow healing, like the scenario key of this name. `None` turns
+    /// the check off. Default: 30s that begin within 120s.
+    pub fn recovery(&mut self, recovery: Option<Recovery>) -> &mut Self {
+        self.scenario.recovery = recovery;
+        self
+    }
+
+    /// States whether a service is meant to exit, like the scenario key of this name.
+    #[track_caller]
+    pub fn exits(&mut self, service: &str, rule: ExitRule) -> &mut Self {
+        self.scenario.exits.push((located(service.to_owned()), rule));
         self
     }
 

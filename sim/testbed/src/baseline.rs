@@ -31,10 +31,7 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
     let Project { generator, frontend, .. } = project;
     let selection =
         Selection { explore: false, branch: None, shift_steps: false, ..project.selection.clone() };
-    let run = PlannedRun {
-        plan: generator.plan(BASELINE_SEED, &selection)?.into_owned(),
-        seed: BASELINE_SEED,
-    };
+    let run = project.run(generator.plan(BASELINE_SEED, &selection)?.into_owned(), BASELINE_SEED);
     let (file, secrets) = (&run.plan.scenario.file, &run.plan.secrets);
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));

@@ -32,13 +32,12 @@ pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory,
     };
     let plan = project.generator.plan_calls(BASELINE_SEED, None);
     let plan = plan.map_err(|errors| no_result(errors.to_string()))?;
-    let run = PlannedRun { plan, seed: BASELINE_SEED };
+    let run = project.run(plan, BASELINE_SEED);
     let status = "running the scenario without faults, to find its calls";
     let (summary, inventory) =
         child::run(frontend, status, |_| simulate(project, &run, scope)).map_err(no_result)?;
     // An invariant such as `recovers` can be decided only in a run with a fault.
-    let may_need_fault =
-        base.scenario.invariants.iter().any(|it| it.can_fail()) && summary.unsupported.is_empty();
+    let may_need_fault = !base.scenario.invariants.is_empty() && summary.unsupported.is_empty();
     let (verdict, checks) = match summary.verdict {
         Verdict::Failed => (SweepVerdict::Failed, FailedCheck::from_summary(&summary)),
         Verdict::Inconclusive if !may_need_fault => {
@@ -52,10 +51,7 @@ pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory,
         }
         _ => return Ok(inventory),
     };
-    let why = checks.first().map_or_else(
-        || "it has no invariant, property or command; `expect` does not apply".to_owned(),
-        ToString::to_string,
-    );
+    let why = checks.first().map(ToString::to_string).unwrap_or_default();
     let mut error = stop(verdict, format!("the run without faults did not pass: {why}"));
     // No command line removes the scenario's own faults.
     if base.scenario.steps().eq(run.plan.scenario.steps()) {

@@ -14,17 +14,19 @@
 //! | `baseline` | the run from which generated faults are derived, and its cache |
 //! | `calls` | the run that finds the distinct calls between services and storage syscalls |
 //! | `versions` | opens a project with two versions of one of its files |
-//! | `run` | the run of one seed |
+//! | `run` | the run of one seed on any platform, and its verdict |
+//! | `controls` | runs each control of a scenario at most once |
 //! | `child` | executes discovery and the baseline in a child process |
 //! | [`images`] | finds, builds and pulls images |
 //! | [`fingerprint`] | the versions and hashes of a run's inputs |
 //! | `frontend` | progress output |
 //!
-//! Out of scope: reports, running many seeds, and executing a plan on Docker or Kubernetes.
+//! Out of scope: reports, and running many seeds.
 
 mod baseline;
 mod calls;
 mod child;
+mod controls;
 mod discovery;
 mod examples;
 pub mod fingerprint;

@@ -11,8 +11,9 @@ use squall_scenario::file::{
 };
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
+use crate::controls::ControlCache;
 use crate::examples::ProjectExamples;
-use crate::{Frontend, OpenError};
+use crate::{Frontend, OpenError, PlannedRun};
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
 #[derive(Clone)]
@@ -24,6 +25,7 @@ pub struct Project {
     pub(crate) examples: Arc<ProjectExamples>,
     /// True if the plan has no inputs other than those that a fingerprint covers.
     pub(crate) is_from_files: bool,
+    pub(crate) controls: ControlCache,
 }
 
 /// What a user needs to give an example of a write.
@@ -85,6 +87,7 @@ impl Project {
             frontend,
             examples: Arc::default(),
             is_from_files: false,
+            controls: ControlCache::new(),
         })
     }
 
@@ -126,6 +129,11 @@ impl Project {
             && !has_load
             && !plan.provides_sdk()
             && self.examples.examples.has_entry_points(plan)
+    }
+
+    /// Returns a run whose controls are derived from its own plan.
+    pub(crate) fn run(&self, plan: ScenarioPlan, seed: u64) -> PlannedRun {
+        PlannedRun { plan, seed, control_source: None, controls: self.controls.clone() }
     }
 
     /// Fails if the system has guests, and the local machine denies their sandbox.

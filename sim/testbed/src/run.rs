@@ -1,8 +1,10 @@
-//! Simulates the run of one seed.
+//! Executes the run of one seed on any platform, and adds its verdict.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use squall_check::verdict::{self, ControlResult};
+use squall_explore::BASELINE_SEED;
 use squall_inspect::{Inspection, InspectionRequest};
 use squall_platform_simulated::{self as simulated, ShellSession};
 use squall_record::{RequestTrace, RunRecord, ValueTrace};
@@ -10,15 +12,19 @@ use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 use squall_service::exec;
 
+use crate::controls::ControlCache;
+
 /// The plan of one seed, with its generated commands and faults.
 ///
 /// A simulation runs in the calling process. Libraries may send process-wide counters, so only the
 /// first run in a process is certain to be reproducible.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PlannedRun {
     pub plan: ScenarioPlan,
     pub seed: u64,
+    /// The plan from which the controls are derived, if that is not `plan`. All seeds share it.
+    pub(crate) control_source: Option<Arc<ScenarioPlan>>,
+    pub(crate) controls: ControlCache,
 }
 
 impl PlannedRun {
@@ -34,7 +40,8 @@ impl PlannedRun {
         progress: Arc<dyn ProgressListener>,
         shell: Option<ShellSession>,
     ) -> Result<RunRecord, RunError> {
-        Ok(self.finish(simulated::run_unmasked(&self.plan, exec, options, progress, shell)?))
+        let record = simulated::run_unmasked(&self.plan, exec, options, progress.clone(), shell)?;
+        self.finish(record, &*progress, simulate_control)
     }
 
     /// Like [`Self::simulate`], with further checks. `check` receives the record before secrets are
@@ -45,7 +52,7 @@ impl PlannedRun {
     ) -> Result<RunRecord, RunError> {
         let record =
             simulated::run_unmasked(&self.plan, exec, &self.options(), Arc::new(()), None)?;
-        Ok(self.finish(check(record)))
+        self.finish(check(record), &(), simulate_control)
     }
 
     /// Like [`Self::simulate`], with observations that do not change the run. The record and the
@@ -57,11 +64,38 @@ impl PlannedRun {
     ) -> Result<Inspection, RunError> {
         let mut inspection =
             squall_inspect::inspect(&self.plan, exec, &self.options(), progress, request)?;
-        inspection.record = self.finish(inspection.record);
+        inspection.record = self.finish(inspection.record, &(), simulate_control)?;
         if let Some(guests) = &mut inspection.guests {
             self.plan.secrets.mask(&mut guests.stacks);
         }
         Ok(inspection)
+    }
+
+    /// Executes the run on Docker, and returns its record with secrets masked. The run must be from
+    /// [`Testbed::open_real`](crate::Testbed::open_real).
+    #[cfg(feature = "docker")]
+    pub fn run_on_docker(
+        &self,
+        options: &RunOptions,
+        progress: Arc<dyn ProgressListener>,
+    ) -> Result<RunRecord, squall_platform_docker::Error> {
+        use squall_platform_docker::run;
+        let record = run(&self.plan, options, progress.clone())?;
+        self.finish(record, &*progress, |plan, options| run(plan, options, Arc::new(())))
+    }
+
+    /// Executes the run on a Kubernetes cluster, and returns its record with secrets masked. The run
+    /// must be from [`Testbed::open_real`](crate::Testbed::open_real).
+    #[cfg(feature = "kubernetes")]
+    pub fn run_on_kubernetes(
+        &self,
+        context: &squall_platform_kubernetes::ClusterContext,
+        options: &RunOptions,
+        progress: Arc<dyn ProgressListener>,
+    ) -> Result<RunRecord, squall_platform_kubernetes::Error> {
+        use squall_platform_kubernetes::run;
+        let record = run(&self.plan, context, options, progress.clone())?;
+        self.finish(record, &*progress, |plan, options| run(plan, context, options, Arc::new(())))
     }
 
     /// Returns the default options with this run's seed.
@@ -83,9 +117,28 @@ impl PlannedRun {
         squall_inspect::trace_values(&self.plan, exec, record)
     }
 
-    fn finish(&self, mut record: RunRecord) -> RunRecord {
+    /// Adds the verdict to a record, and masks it. `run` executes a control on the same platform.
+    fn finish<E>(
+        &self,
+        mut record: RunRecord,
+        progress: &dyn ProgressListener,
+        run: impl Fn(&ScenarioPlan, &RunOptions) -> Result<RunRecord, E>,
+    ) -> Result<RunRecord, E> {
+        verdict::apply(&self.plan.rules(), &mut record, |control| {
+            let mut plan = self.control_source.as_deref().unwrap_or(&self.plan).control(control);
+            plan.workloads.clone_from(&self.plan.workloads);
+            self.controls.get_or_run(&plan.scenario, || {
+                progress.control_started(control);
+                let options = RunOptions { seed: BASELINE_SEED, ..RunOptions::default() };
+                Ok(ControlResult::new(&plan.rules(), &run(&plan, &options)?))
+            })
+        })?;
         self.plan.secrets.mask(&mut record);
         self.plan.add_unmet_commands(&mut record.summary);
-        record
+        Ok(record)
     }
+}
+
+fn simulate_control(plan: &ScenarioPlan, options: &RunOptions) -> Result<RunRecord, RunError> {
+    simulated::run_unmasked(plan, exec, options, Arc::new(()), None)
 }

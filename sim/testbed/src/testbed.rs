@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_explore::RunGenerator;
+use squall_explore::{BASELINE_SEED, RunGenerator};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::calls::{CallFault, CallInventory, CallScope};
 use squall_record::{Branch, RunRecord, Selection, Summary};
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
+use crate::controls::ControlCache;
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
 use crate::{
@@ -119,6 +120,7 @@ impl Testbed {
                 frontend: frontend.clone(),
                 examples: Arc::default(),
                 is_from_files: false,
+                controls: ControlCache::new(),
             })
         };
         let (mut scenario, _) = read_scenario(file, selection, &registry, &*frontend)?;
@@ -186,7 +188,8 @@ impl Testbed {
         let seed = seed.unwrap_or(self.default_seed());
         let mut plan = generator.plan(seed, selection)?.into_owned();
         plan.branch = branch.map(|name| generator.branch(seed, selection, name));
-        Ok(PlannedRun { plan, seed })
+        let source = generator.plan(BASELINE_SEED, &Selection::default())?.into_owned();
+        Ok(PlannedRun { control_source: Some(Arc::new(source)), ..self.0.run(plan, seed) })
     }
 
     /// Returns the run of a scenario with its own seed, and generates nothing. Shrinking uses this
@@ -197,7 +200,7 @@ impl Testbed {
     /// Fails if the scenario is invalid.
     pub fn plan_scenario(&self, scenario: Scenario) -> Result<PlannedRun, Diagnostics> {
         let seed = scenario.seed.unwrap_or(DEFAULT_SEED);
-        Ok(PlannedRun { plan: plan(scenario, &self.0.programs)?, seed })
+        Ok(self.0.run(plan(scenario, &self.0.programs)?, seed))
     }
 
     /// Returns the faults that [`Self::plan`] generates from a seed. See [`RunGenerator::faults`].

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use squall_check::verdict::{CHECKS, CheckEffect};
 use squall_testing::assert_snapshot;
 use squall_tests::root;
 
@@ -29,6 +30,20 @@ fn invariant_tables_match_the_registry() {
         assert!(!rows.is_empty());
         assert_table(page, "| name | condition | parameters |", &rows);
     }
+}
+
+#[test]
+fn verdict_tables_match_the_table_of_checks() {
+    let (mut failing, mut inconclusive) = (Vec::new(), Vec::new());
+    for row in &CHECKS {
+        let (rows, text) = match row.effect {
+            CheckEffect::Fails { setting } => (&mut failing, setting),
+            CheckEffect::Inconclusive { remedy } => (&mut inconclusive, remedy),
+        };
+        rows.push(format!("| `{}` | {} | {text} |", row.name, row.condition));
+    }
+    assert_table("docs/src/verdicts.md", "| check | fails if |", &failing);
+    assert_table("docs/src/verdicts.md", "| check | has no answer if |", &inconclusive);
 }
 
 #[cfg(debug_assertions)] // Release builds contain no injected bugs.

@@ -57,7 +57,7 @@ def guests(*steps, **modes):
     services = {name: {"image": "acme/guest", "volumes": ["/data"]} for name in modes}
     system = {"use": {name: {"run": ["./guest", mode]} for name, mode in modes.items()}}
     phases = [{"phase": "test", "for": "8s", "steps": list(steps)}]
-    return services, {"system": system, "phases": phases, "default_properties": {"no-unexpected-exit": {"strict": "*"}}}
+    return services, {"system": system, "phases": phases, "exits": {"*": "never"}}
 
 
 def datagrams(mode, **faults):

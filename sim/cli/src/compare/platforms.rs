@@ -33,7 +33,7 @@ pub(super) fn run_both(
     }
     let testbed = Testbed::open(project).map_err(reject)?;
     let simulated = testbed.plan(None).map_err(reject_input)?;
-    let (real, seed) = (real.plan(None).map_err(reject_input)?.plan, simulated.seed);
+    let (real, seed) = (real.plan(None).map_err(reject_input)?, simulated.seed);
     // Start with the real runs, so that a missing prerequisite fails early.
     let mut runs = Vec::new();
     let mut first = None;
@@ -41,7 +41,7 @@ pub(super) fn run_both(
         print_stderr(format_args!("real run {number} of {}", args.runs));
         let options =
             RunOptions { seed, records_exchanges: args.html.is_some(), ..RunOptions::default() };
-        let record = match &real.cluster {
+        let record = match &real.plan.cluster {
             PlannedSystem::Compose(_) => docker::run(&real, &options, Arc::new(()))?,
             PlannedSystem::Kubernetes(..) => {
                 let context = kubernetes::context(args.context.as_deref())?;

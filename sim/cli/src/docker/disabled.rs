@@ -5,7 +5,7 @@ use std::sync::Arc;
 use squall_platform_common::CleanupReport;
 use squall_record::RunRecord;
 use squall_runner::{ProgressListener, RunOptions};
-use squall_scenario::ScenarioPlan;
+use squall_testbed::PlannedRun;
 
 use crate::exit::{CommandExit, bad_input};
 
@@ -13,7 +13,7 @@ const UNSUPPORTED: &str =
     "this build has no Docker support; `cargo squall` builds with all features";
 
 pub(crate) fn run(
-    _: &ScenarioPlan,
+    _: &PlannedRun,
     _: &RunOptions,
     _: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, CommandExit> {

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use squall_check::verdict::Control;
 use squall_record::{Name, PhaseView};
 use squall_runner::ProgressListener;
 use squall_runner::journal::Journal;
@@ -75,6 +76,10 @@ impl ProgressListener for PartialLog {
 
     fn pods_scheduled(&self, nodes: &BTreeMap<Name, Vec<Name>>) {
         self.inner.pods_scheduled(nodes);
+    }
+
+    fn control_started(&self, control: Control) {
+        self.inner.control_started(control);
     }
 
     fn phase_ended(&self, view: PhaseView<'_>) {

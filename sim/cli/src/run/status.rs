@@ -8,6 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use squall_check::verdict::Control;
 use squall_host::Mutex;
 use squall_record::{PhaseView, PlatformKind};
 use squall_runner::ProgressListener;
@@ -35,6 +36,7 @@ impl StatusLine {
         let mut stages = vec!["starting the system".to_owned()];
         stages.extend(phases.map(|(number, name)| format!("phase {number} of {count}: {name}")));
         stages.push("finishing".to_owned());
+        stages.push("running a control without faults".to_owned());
         // Real platforms print messages of their own, which a redrawn line would garble.
         let redraws = platform == PlatformKind::Simulation && io::stderr().is_terminal();
         Self::spawn(stages, redraws)
@@ -71,6 +73,10 @@ impl StatusLine {
 
 impl ProgressListener for StatusLine {
     fn system_is_up(&self, _at: Duration) {
+        self.advance();
+    }
+
+    fn control_started(&self, _control: Control) {
         self.advance();
     }
 

@@ -1,10 +1,10 @@
-//! Tests that the default properties and fault coverage follow from what each fault affected.
+//! Tests the built-in checks and the controls with guests. `squall-check` tests each rule on records.
 
 use crate::workloads::Run;
 
 const HTTP: &str = "volumes: [./http:/usr/local/bin/http]";
 
-/// A check that passes, and that observes every container.
+/// A check that passes.
 const LOG_PROPERTY: &str = "properties: [{unreachable: a panic, log: panicked}]";
 
 /// Runs `script` as a container with `restart: always` and these further keys, next to an nginx
@@ -27,12 +27,9 @@ fn service_that_does_not_start_after_a_kill_fails_to_recover() {
     let locked =
         "test -e /tmp/lock && { echo stale lock file; exit 1; }; touch /tmp/lock; sleep 9999";
     let kill = "{at: 2s, kill: tests, for: 1s}";
-    for (name, keys, steps) in [
-        ("stale", "", kill.to_owned()),
-        ("stale-hostname", "hostname: other,", kill.to_owned()),
-        ("stale-unhealed", "", format!("{kill}, {{at: 1s, kill: web}}")),
-        ("stale-stopped", "", format!("{kill}, {{at: 6s, stop: tests}}")),
-    ] {
+    for (name, keys, steps) in
+        [("stale", "", kill.to_owned()), ("stale-hostname", "hostname: other,", kill.to_owned())]
+    {
         let run = run(name, keys, locked, &with_steps("8s", &steps));
         let check = run.expect("failed", "services-recover");
         assert_eq!(
@@ -45,21 +42,14 @@ fn service_that_does_not_start_after_a_kill_fails_to_recover() {
 
 #[test]
 #[needs(GUESTS)]
-fn crash_loop_under_a_supervisor_does_not_pass() {
-    let child = "sh -c 'test -e /tmp/lock && exit 1; touch /tmp/lock; sleep 9999'";
-    let scenario = with_steps("8s", "{at: 2s, kill: tests, for: 1s}");
-    let run = run("supervised", "", &format!("while :; do {child}; sleep 2; done"), &scenario);
-    assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
-}
-
-#[test]
-#[needs(GUESTS)]
-fn server_that_stops_listening_during_a_fault_does_not_pass() {
-    let script = "http serve & sleep 4; kill $$!; sleep 9999";
+fn server_that_stops_listening_during_a_fault_fails_to_recover() {
+    let script =
+        "http serve & p=$$!; sleep 1; while http get web 1; do sleep 1; done; kill $$p; sleep 9999";
     let scenario = with_steps("8s", "{at: 3s, kill: web, for: 2s}")
-        + "\nclients: [{name: load, get: 'http://tests/none', rate: 1/s}]";
+        + "\nclients: [{name: load, get: 'http://tests/', rate: 1/s}]";
     let run = run("closed", "", script, &scenario);
-    assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
+    let detail = &run.expect("failed", "services-recover")["detail"];
+    assert!(detail.as_str().unwrap().starts_with("requests of load still fail"), "{detail}");
 }
 
 #[test]
@@ -70,89 +60,7 @@ fn service_that_starts_at_the_third_attempt_passes_with_a_note() {
     let scenario = with_steps("4s", "{at: 2s, kill: tests, for: 1s}");
     let run = run("third-attempt", "hostname: other,", script, &scenario);
     assert_eq!(run.expect("passed", "services-recover")["passed"], true);
-    assert!(run.0["notes"].to_string().contains("killed`, and 1 more"), "{}", run.0["notes"]);
-}
-
-#[test]
-#[needs(GUESTS)]
-fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
-    let get = "http get web 1";
-    let once = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 1";
-    let kill = "{at: 3s, kill: web, for: 2s}";
-    let partition = "{at: 3s, partition: {between: tests, and: web}, for: 2s}";
-    let (client, survivor) = (
-        format!("while {get}; do sleep 0.5; done"),
-        format!("for i in 1 2 3 4 5 6 7; do {get}; sleep 1; done"),
-    );
-    for (name, work, step, verdict) in [
-        ("killed-server", &*client, kill, "passed"),
-        ("partitioned", &client, partition, "passed"),
-        ("unrelated", "sleep 3", kill, "failed"),
-        ("unrelated-partition", "sleep 3", partition, "failed"),
-        ("recovered", &survivor, kill, "inconclusive"),
-        ("delayed", &survivor, "{at: 3s, latency: {delay: 1ms, target: web}}", "inconclusive"),
-    ] {
-        let script = format!("{once}; {work}; exit 1");
-        let run = run(name, "", &script, &with_steps("15s", step));
-        let check = run.expect(verdict, "no-unexpected-exit");
-        assert_eq!(
-            check["passed"].as_bool(),
-            (verdict != "inconclusive").then_some(verdict == "passed"),
-            "{name}"
-        );
-    }
-}
-
-#[test]
-#[needs(GUESTS)]
-fn ended_fault_excuses_an_exit_only_if_no_response_followed_a_lost_packet() {
-    let stops = "http serve & sleep 8; kill $$!; sleep 9999";
-    let stops_if_idle = "http serve 1.5; sleep 9999";
-    let client = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 2; \
-        while http get web; do sleep 1; done; exit 1";
-    let partition = "at: 3s, partition: {between: tests, and: web}";
-    for (name, server, step, verdict) in [
-        ("ended-latency", stops, "at: 3s, latency: {delay: 1ms, target: web}", "inconclusive"),
-        ("ended-partition", stops, partition, "inconclusive"),
-        ("ended-clock", stops, "at: 3s, clock: {offset: 1s, target: [web, tests]}", "inconclusive"),
-        ("late-refusal", stops_if_idle, partition, "passed"),
-    ] {
-        // The image name makes `web` a guest too.
-        let services = format!(
-            "  web: {{image: tests, {HTTP}, command: [sh, -c, {server:?}]}}
-  tests: {{image: example/worker, restart: always, {HTTP}, command: [sh, -c, {client:?}]}}\n"
-        );
-        let scenario = with_steps("15s", &format!("{{{step}, for: 2s}}"))
-            + "\ndefault_properties: {services-recover: false}";
-        let run = Run::new(name, &services, &scenario, &[]);
-        let check = run.expect(verdict, "no-unexpected-exit");
-        let has_expired = check["detail"].as_str().unwrap().contains("had ended before the exit");
-        assert_eq!(has_expired, verdict == "inconclusive", "{name}: {check}");
-        let is_excused = run.0["notes"].to_string().contains("tests-1 exited with status 1 after");
-        assert_eq!(is_excused, verdict == "passed", "{name}: {}", run.0["notes"]);
-    }
-}
-
-#[test]
-#[needs(GUESTS)]
-fn exit_is_excused_if_a_fault_terminated_the_server() {
-    let server = "http serve & sleep 1; \
-        while http get db 3; do sleep 0.5; done; exit 1";
-    // It retries after a timeout, and exits after a refused connection.
-    let client = "sleep 2; \
-        while http get web 0.3 || [ $$? = 28 ]; do sleep 0.4; done; exit 1";
-    let services = format!(
-        "  db: {{image: nginx, x-squall: {{use: emulator}}}}
-  web: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {server:?}]}}
-  tests: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {client:?}]}}\n"
-    );
-    let overlapping = "{at: 4s, partition: {between: web, and: db}, for: 4s}, \
-        {at: 5s, latency: {delay: 1ms, between: tests, and: web}, for: 1s}";
-    for (name, steps) in [("late", "{at: 4s, isolate: web, for: 2.5s}"), ("overlap", overlapping)] {
-        let run = Run::new(name, &services, &with_steps("10s", steps), &[]);
-        run.expect("passed", "no-unexpected-exit");
-        assert!(run.0["notes"].to_string().contains("and 1 more"), "{name}: {}", run.0["notes"]);
-    }
+    assert!(run.0["exits"].to_string().contains("the last of 2 exits"), "{}", run.0["exits"]);
 }
 
 #[test]
@@ -178,23 +86,34 @@ fn log_pattern_matches_coloured_text() {
 
 #[test]
 #[needs(GUESTS)]
-fn fault_is_tested_if_a_later_command_observes_its_target() {
-    for (name, fault, command, verdict) in [
-        ("observed", "kill: web", "http get web", "passed"),
-        ("observed-power", "power_off: web", "http get web", "passed"),
-        ("observed-inside", "kill: tests", "test -d /", "passed"),
-        ("unobserved", "kill: web", "test -d /", "inconclusive"),
+fn exit_after_a_fault_fails_only_if_the_baseline_has_one_too() {
+    let once = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 11";
+    let scenario = with_steps("15s", "{at: 10s, kill: web, for: 4s}");
+    for (name, then, verdict) in
+        [("caused", "http get web 1 && sleep 9999", "passed"), ("unrelated", "true", "failed")]
+    {
+        let run = run(name, "", &format!("{once}; {then}; exit 1"), &scenario);
+        assert_eq!(run.expect(verdict, "no-unexpected-exit")["passed"], verdict == "passed");
+    }
+}
+
+#[test]
+#[needs(GUESTS)]
+fn command_that_passes_without_the_services_is_inconclusive() {
+    for (name, command, setting, verdict) in [
+        ("needs-web", "http get web", "", "passed"),
+        ("ignores-web", "test -d /", "", "inconclusive"),
+        ("no-control", "test -d /", "negative_control: []", "passed"),
     ] {
         let scenario = format!(
-            "phases: [{{phase: a, for: 30s, steps: [{{at: 1s, {fault}, for: 1s}}]}}]
-properties: [{{finally: it works, service: tests, command: {command}}}]"
+            "phases: [{{phase: a, for: 30s, steps: [{{at: 1s, kill: web, for: 1s}}]}}]
+properties: [{{finally: it works, service: tests, command: {command}}}]\n{setting}"
         );
         let run = run(name, "", "sleep 9999", &scenario);
-        run.expect(verdict, "it works");
-        assert_eq!(
-            run.0["phases"][0]["ineffective_faults"].is_null(),
-            verdict == "passed",
-            "{name}"
-        );
+        assert_eq!(run.expect(verdict, "it works")["passed"], true);
+        if verdict == "inconclusive" {
+            let check = run.expect(verdict, "checks-can-fail");
+            assert_eq!(check["detail"], "the checks also pass without web");
+        }
     }
 }

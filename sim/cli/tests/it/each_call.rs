@@ -91,7 +91,7 @@ fn failure_at_a_call_is_saved_with_its_failpoint() {
 fn call_that_does_not_occur_is_inconclusive() {
     let project = project("each-call-absent", SCENARIO);
     let text = run(&project, "run x.yaml --call-fault 'request-lost front back GET /c'", 2);
-    assert_contains(&unwrapped(&text), &["failpoints-fire"]);
+    assert_contains(&unwrapped(&text), &["every-step-is-done"]);
     run(&project, "sweep x.yaml --each-call --explore", 254);
 }
 
@@ -100,10 +100,6 @@ fn sweep_stops_if_the_run_without_faults_does_not_pass() {
     let failing = project("each-call-failing", &SCENARIO.replace("502", "200"));
     let text = run(&failing, "sweep x.yaml --each-call", 1);
     assert_contains(&text, &["the run without faults did not pass", "b fails"]);
-
-    let (unchecked, _) = SCENARIO.split_once("properties").unwrap();
-    let text = run(&project("each-call-unchecked", unchecked), "sweep x.yaml --each-call", 2);
-    assert_contains(&text, &["`expect` does not apply"]);
 }
 
 #[test]

@@ -5,8 +5,7 @@ use std::process::Output;
 
 use crate::common::{
     NGINX_COMPOSE, assert_contains, combined, directory_with, edit, err, expect_error,
-    expect_status, nginx_directory, out, read, run_unwrapped, squall, squall_line, unwrapped,
-    write,
+    expect_status, nginx_directory, out, read, squall, squall_line, unwrapped, write,
 };
 
 const SPARE: &str = "  spare: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}\n";
@@ -55,8 +54,7 @@ fn scenario_printed_by_init_passes_if_its_generated_faults_have_no_effect() {
     let saved = out(&expect_status(&directory, "init scenario.yaml --explore --seed 3", 0));
     write(&directory, "saved.yaml", &saved);
     expect_status(&directory, "run saved.yaml", 0);
-    write(&directory, "saved.yaml", &saved.replace("allow_ineffective_faults: true", ""));
-    expect_status(&directory, "run saved.yaml", 2);
+    assert_contains(&saved, &["allow_ineffective_faults: true"]);
 }
 
 #[test]
@@ -75,7 +73,7 @@ fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     assert!(text.contains("no traffic: spare"), "{text}");
     let impact = "without web 100% of the requests fail, recovered ";
     assert!(text.contains(impact), "{text}");
-    assert!(text.contains("without spare inconclusive: no check observed it afterwards"), "{text}");
+    assert!(text.contains("without spare no traffic: spare"), "{text}");
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     write(&directory, "kept.yaml", &out(&generated));
@@ -104,24 +102,12 @@ fn one_shot_container_that_has_exited_does_not_fail_the_run() {
 }
 
 #[test]
-#[needs(GUESTS, PYTHON)]
-fn server_that_exits_0_is_not_a_finished_job() {
-    let directory =
-        web_with_task("finished-server", "true", "{at: 3s, kill: task}, {at: 4s, kill: web}");
-    write(&directory, "ends.py", "import socket\nsocket.create_server(('', 5000))\n");
-    let real = ".yml, use: {task: {run: [python3, ends.py]}}}";
-    edit(&directory, "scenario.yaml", ".yml}", real);
-    let text = run_unwrapped(&directory, "run scenario.yaml", 2);
-    assert_contains(&text, &["every-step-is-done", "kill task"]);
-}
-
-#[test]
 fn fault_on_finished_job_is_inconclusive_and_not_healed() {
     for fault in ["kill", "pause"] {
         let steps = format!("{{at: 3s, {fault}: task, for: 1s}}");
         let directory = web_with_task(&format!("finished-{fault}"), "echo done", &steps);
         let text = out(&expect_status(&directory, "run scenario.yaml --verbose", 2));
-        assert!(text.contains("faults-are-noticed"), "{text}");
+        assert!(text.contains("every-step-is-done"), "{text}");
         assert!(!text.contains("task: started") && !text.contains("task: unpaused"), "{text}");
     }
 }
@@ -155,7 +141,7 @@ fn kill_of_failed_or_stopped_container_is_inconclusive() {
     for (name, steps) in [("finished-failed", kills("task")), ("finished-stopped", stopped)] {
         let directory = web_with_task(name, r#"sh -c "sleep 2; false""#, &steps);
         let scenario = read(&directory, "scenario.yaml");
-        let scenario = scenario + "\ndefault_properties: {no-unexpected-exit: false}\n";
+        let scenario = scenario + "\nexits: {task: allowed}\n";
         write(&directory, "scenario.yaml", &scenario);
         let text = out(&expect_status(&directory, "run scenario.yaml", 2));
         assert!(text.contains("every-step-is-done"), "{text}");
@@ -202,8 +188,8 @@ invariants: [every-request-answered]
     // Once the failure no longer occurs, the run notes that the file's `expected` is outdated.
     edit(&directory, "scenario-shrunk.yaml", "kill: web", "kill: spare");
     edit(&directory, "scenario-shrunk.yaml", "exclude: spare", "startup_timeout: 60s");
-    let fixed = expect_status(&directory, "run scenario-shrunk.yaml", 2);
-    let note = "`expected.verdict` is failed, but the verdict is inconclusive";
+    let fixed = expect_status(&directory, "run scenario-shrunk.yaml", 0);
+    let note = "`expected.verdict` is failed, but the verdict is passed";
     assert_contains(&unwrapped(&err(&fixed)), &[note]);
 }
 

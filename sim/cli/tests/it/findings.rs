@@ -151,7 +151,7 @@ fn finding_is_not_fixed_by_a_vacuous_pass_another_variant_or_another_shard() {
     run(&project, "sweep x.yaml --seeds 0..10 --shard 1/2 --output failed.jsonl", 1);
 
     set_responses(&project, 404, 404);
-    assert_eq!(statuses(&project, "0..10", 0), "unseen, no request of b succeeded");
+    assert_eq!(statuses(&project, "0..10", 2), "unseen, no request of b succeeded");
 
     set_responses(&project, 200, 200);
     assert_eq!(statuses(&project, "0..10", 0), "fixed");

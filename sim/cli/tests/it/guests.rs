@@ -149,7 +149,7 @@ fn denied_sandbox_is_an_error_before_any_run() {
             "`--cap-add SYS_ADMIN --cap-add SYS_PTRACE --",
         ),
         ("-sys_ptrace", "run scenario.yaml", 255, "`--cap-add SYS_PTRACE --"),
-        ("-sys_admin", "run scenario.yaml --use job=stub", 2, "25 ok"),
+        ("-sys_admin", "run scenario.yaml --use job=stub", 0, "25 ok"),
     ] {
         let mut command = crate::common::isolated("setpriv", &directory);
         command.args(["--bounding-set", dropped, env!("CARGO_BIN_EXE_squall")]);
@@ -157,16 +157,6 @@ fn denied_sandbox_is_an_error_before_any_run() {
         assert_contains(&crate::common::combined(&output), &[part]);
         assert_eq!((output.status.code(), output.stdout.is_empty()), (Some(status), status == 255));
     }
-}
-
-#[test]
-#[needs(GUESTS)]
-fn step_finishing_after_last_phase_is_inconclusive() {
-    let directory = project("stubborn", IGNORES_SIGTERM, IGNORES_SIGTERM_SCENARIO);
-    let output = squall(&directory, &["run", "scenario.yaml"]);
-    let text = out(&output);
-    assert!(text.contains("restart job: finished 5"), "{text}");
-    assert!(text.contains("inconclusive: stubborn"), "{text}");
 }
 
 #[test]
@@ -241,5 +231,8 @@ invariants: [no-failed-request]
 
     write(&directory, "app.py", "this is not python");
     let printed = unwrapped(&out(&squall(&directory, &["run", "docker-compose.yml"])));
-    assert!(printed.contains("was not running at the end; last output: NameError"), "{printed}");
+    assert!(
+        printed.contains("last error in the log of guests-script-web-1: NameError"),
+        "{printed}"
+    );
 }

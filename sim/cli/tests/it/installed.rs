@@ -6,9 +6,6 @@ use std::path::{Path, PathBuf};
 
 use crate::common::{combined, command, directory_with, read, run_unwrapped, squall, write};
 
-/// The exit status of an inconclusive run, such as one without checks or requests.
-const INCONCLUSIVE: i32 = 2;
-
 /// Runs `scenario.yaml`, asserts its exit status, and returns the logs and the report.
 #[track_caller]
 fn run(directory: &Path, status: i32) -> String {
@@ -87,7 +84,7 @@ phases:
         ("data/b", "b\n"),
     ];
     let directory = directory_with("installed-restarts", &files);
-    let text = run(&directory, INCONCLUSIVE);
+    let text = run(&directory, 0);
     assert!(text.contains("cannot remove '/note': Device or resource busy"), "{text}");
     let states = [
         "state: old a b old old /etc/passwd .",
@@ -130,7 +127,7 @@ phases: [{phase: run, for: 2s}]
         ("shared/a", "a\n"),
         ("own", "own\n"),
     ];
-    let text = run(&directory_with("installed-users", &files), INCONCLUSIVE);
+    let text = run(&directory_with("installed-users", &files), 0);
     assert!(text.contains("read: a 56 2 own") && !text.contains("healthcheck:"), "{text}");
 }
 
@@ -154,7 +151,7 @@ phases: [{phase: run, for: 1s}]
         ("app/code", "code\n"),
         ("data/a", "a\n"),
     ];
-    let text = run(&directory_with("installed-context", &files), INCONCLUSIVE);
+    let text = run(&directory_with("installed-context", &files), 0);
     assert!(text.contains("files: code a in /app"), "{text}");
 }
 
@@ -185,7 +182,7 @@ system: {kubernetes: pod.yaml, use: {box: installed}}
 phases: [{phase: run, for: 3s, steps: [signal: {box: HUP}]}]
 ";
     let files = [("pod.yaml", manifest), ("scenario.yaml", scenario)];
-    let text = run(&directory_with("installed-pod", &files), INCONCLUSIVE);
+    let text = run(&directory_with("installed-pod", &files), 0);
     assert!(text.contains("reloaded as 1234"), "{text}");
 }
 
@@ -255,7 +252,7 @@ fn exit_is_expected_only_after_a_termination_signal() {
   box: {image: example/box, command: [sh, -c, 'trap \"exit 3\" HUP TERM; while :; do sleep 1; done']}
   api: {image: example/api, ports: ['8080:80']}
 ";
-    for (step, status) in [("{target: [box, api], signal: TERM}", INCONCLUSIVE), ("{box: 1}", 1)] {
+    for (step, status) in [("{target: [box, api], signal: TERM}", 0), ("{box: 1}", 1)] {
         let scenario = format!(
             "scenario: exits
 system: {{compose: docker-compose.yml, use: {{box: installed, api: stub}}}}
@@ -266,7 +263,7 @@ phases: [{{phase: signal, for: 4s, steps: [{{at: 1s, signal: {step}}}]}}]
         let files = [("docker-compose.yml", compose), ("scenario.yaml", &scenario)];
         let text = run(&directory_with("installed-exits", &files), status);
         assert!(text.contains("exited with status 3"), "{text}");
-        assert_eq!(text.contains("exited with status 0"), status == INCONCLUSIVE, "{text}");
+        assert_eq!(text.contains("exited with status 0"), status == 0, "{text}");
     }
 }
 
@@ -296,7 +293,7 @@ time.sleep(99)
     let mut venv = std::process::Command::new("/usr/bin/python3");
     venv.args(["-m", "venv", "--without-pip"]).arg(root.path().join("venv"));
     assert!(venv.status().unwrap().success());
-    let text = run(&root.path().join("app"), INCONCLUSIVE);
+    let text = run(&root.path().join("app"), 0);
     assert!(text.contains("/project/venv words ['app', 'models', 'venv']"), "{text}");
 }
 
@@ -316,7 +313,7 @@ phases:
       - {at: 1s, restart: box}
 ";
     let files = [("docker-compose.yml", compose), ("scenario.yaml", scenario)];
-    let text = run(&directory_with("installed-init", &files), INCONCLUSIVE);
+    let text = run(&directory_with("installed-init", &files), 0);
     assert!(text.contains("143") && !text.contains("grace period expired"), "{text}");
 }
 
@@ -335,7 +332,7 @@ phases: [{phase: stop, for: 4s, steps: [{at: 1s, stop: box}]}]
         );
         let files = [("docker-compose.yml", compose.as_str()), ("scenario.yaml", scenario)];
         let project = directory_with(&format!("installed-shell-init-{init}"), &files);
-        let text = run(&project, INCONCLUSIVE);
+        let text = run(&project, 0);
         assert!(text.contains(&format!("exited with status {status}")), "{text}");
         assert_eq!(text.contains("grace period expired"), !init, "{text}");
     }
@@ -406,6 +403,7 @@ fn active_virtual_environment_precedes_the_system_python() {
   tests: {image: 'python:3.11', command: [sleep, infinity]}";
     let scenario = "scenario: venv
 system: {compose: docker-compose.yml, use: {python: installed}}
+negative_control: []
 workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix != sys.base_prefix']}";
     let directory = directory_with(
         "installed-venv",
@@ -435,5 +433,5 @@ phases: [{phase: all, for: 1s}]";
     let files = [("compose.yaml", compose), ("scenario.yaml", scenario)];
     let directory = directory_with("installed-empty", &files);
     fs::create_dir(directory.join("data")).unwrap();
-    assert_in_order(&run(&directory, INCONCLUSIVE), &["mode 751"]);
+    assert_in_order(&run(&directory, 0), &["mode 751"]);
 }

@@ -15,7 +15,8 @@ fn network_policies_drop_only_the_traffic_that_they_do_not_allow() {
     assert_verdict(&record, Verdict::Passed);
     let note = "(egress) dropped traffic from no-dns to the cluster DNS, UDP port 53";
     assert!(record.summary.notes.iter().any(|it| it.ends_with(note)), "{:?}", record.summary.notes);
-    assert_verdict(&run("network-policy", Some("closed-node-port")), Verdict::Passed);
+    let closed = run("network-policy", Some("closed-node-port")).summary;
+    assert_eq!(closed.phases[0].expectations[0].passed, Some(true));
 }
 
 #[test]
@@ -63,7 +64,8 @@ fn cron_jobs_follow_their_schedule_and_concurrency_policy() {
         ("suspended", &[], 0),
     ] {
         let events = record.events.iter().filter(|it| it.host.as_str().starts_with(workload));
-        let starts = events.filter(|it| it.event == Event::ContainerStarted);
+        let starts =
+            events.filter(|it| it.event == Event::ContainerStarted && it.at_us < 190_000_000);
         let starts = Vec::from_iter(starts.map(|it| it.at_us / 10_000_000 * 10));
         assert_eq!(starts, starts_s, "{workload}");
         assert_eq!(ready_pods(&record, workload, 126_000).len(), running, "{workload}");
@@ -84,63 +86,22 @@ fn faults_on_a_cron_job_apply_to_pods_that_start_later() {
 }
 
 #[test]
-fn faults_on_later_pods_and_on_backends_must_be_observed() {
-    let record = run("unobserved-faults", None);
-    assert_verdict(&record, Verdict::Inconclusive);
-    for phase in &record.summary.phases {
-        let reasons = Vec::from_iter(phase.ineffective_faults.iter().map(|it| it.why.as_str()));
-        assert_eq!(reasons, ["no check observed it afterwards"], "{phase:?}");
-    }
-    assert_verdict(&run("unobserved-faults", Some("observed")), Verdict::Passed);
-}
-
-#[test]
-fn cron_job_exit_caused_by_a_fault_is_excused() {
-    for (variant, status) in [
-        ("dns", 6),
-        ("partition-in-namespace", 28),
-        ("killed-server", 7),
-        ("init-container", 6),
-        ("wrong-port-after-partition", 7),
-    ] {
-        let record = run("excused-exits", Some(variant));
-        assert_verdict(&record, Verdict::Passed);
-        let (notes, text) = (&record.summary.notes, format!("exited with status {status} after `"));
-        assert!(notes.iter().any(|it| it.contains(&text)), "{variant}: {notes:?}");
-    }
-}
-
-#[test]
-fn fault_that_did_not_affect_a_cron_job_does_not_excuse_its_exit() {
-    for variant in
-        ["latency", "reset-without-connection", "short-latency", "short-clock", "early-reset"]
+fn cron_job_that_fails_during_a_fault_must_succeed_afterwards() {
+    for (variant, status) in
+        [("dns", 6), ("partition-in-namespace", 28), ("killed-server", 7), ("init-container", 6)]
     {
-        let record = run("excused-exits", Some(variant));
-        let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
-        assert_eq!(exits.unwrap().passed, Some(false), "{variant}: {exits:?}");
+        let record = run("cron-job-exits", Some(variant));
+        assert_verdict(&record, Verdict::Passed);
+        let (exits, text) = (&record.summary.exits, format!("exited with status {status}"));
+        assert!(exits.iter().any(|it| it.contains(&text)), "{variant}: {exits:?}");
     }
-}
-
-#[test]
-fn exit_is_inconclusive_if_a_fault_is_only_a_possible_cause() {
-    for (variant, reason) in [
-        ("long-latency", "does not listen"),
-        ("wrong-port-and-kill", "does not listen"),
-        ("no-listener", "does not listen"),
-        ("never-succeeds", "or succeeded afterwards"),
-        // The job times out while it waits for an ARP reply, which is not a contact.
-        ("delayed-arp", "may or may not be the cause"),
-    ] {
-        let record = run("excused-exits", Some(variant));
-        let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
-        assert!(exits.unwrap().detail.contains(reason), "{variant}: {exits:?}");
-        assert_verdict(&record, Verdict::Inconclusive);
-    }
+    let checks = run("cron-job-exits", Some("never-succeeds")).summary.invariants;
+    assert!(checks.iter().any(|it| it.name == "services-recover" && it.passed == Some(false)));
 }
 
 #[test]
 fn cron_job_is_not_a_target_of_a_fault_between_its_jobs() {
-    let record = run("excused-exits", Some("between-jobs"));
+    let record = run("cron-job-exits", Some("between-jobs"));
     let faults = record.fault_intervals();
     assert_eq!(faults[0].event.targets, ["web".into()]);
     // Without its only target, the fault would be recorded for all links.

@@ -93,7 +93,7 @@ properties: [{{finally: healed, service: tests, command: [sh, -c, {:?}]}}]",
 #[needs(GUESTS)]
 fn requested_fault_that_affects_nothing_is_not_evidence() {
     let run = run("idle", "WORKLOAD", "step '{isolate: web, for: 1s}'; sleep 2; up");
-    run.expect("inconclusive", "faults-are-noticed");
+    run.expect("inconclusive", "every-step-is-done");
 }
 
 #[test]

@@ -116,35 +116,29 @@ int main(int count, char **words) { return count == 1 ? parse() : count == 2 ? m
 
 #[test]
 #[needs(GUESTS)]
-fn abort_is_allowed_only_after_disk_errors_in_the_same_process() {
+fn abort_is_allowed_only_after_disk_errors() {
     let source = r#"#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 int main(void) { int log = creat("/log", 0600); sleep(2); write(log, "a", 1); sleep(2); abort(); }"#;
     let project = project("abort", "true", ("a.c", source));
     assert!(isolated("cc", &project).args(["-o", "a", "a.c"]).status().unwrap().success());
-    let (crashed, allowed) = ("crashed with SIGABRT at `main`", "`no-crash` allows that");
+    let (crashed, allowed) = ("crashed with SIGABRT at `main`", "after a disk fault");
     let (init, child) = ("./a", "sh, -c, './a; sleep 9'");
-    let late_child = "sh, -c, 'sleep 2; echo a >> /log; sleep 2; ./a; sleep 9'";
-    let other_child = "sh, -c, './a & sleep 2; echo a >> /other; sleep 9'";
-    // An allowed abort is inconclusive, because no check observes the fault.
     for (command, fault, status, expected) in [
         (init, "", 1, crashed),
         (init, "slow: 20ms", 1, crashed),
-        (init, "errors: EIO", 2, allowed),
-        (child, "errors: EIO, operations: [append]", 2, allowed),
-        (child, "full: true", 2, allowed),
+        (init, "errors: EIO", 0, allowed),
+        (child, "errors: EIO, operations: [append]", 0, allowed),
+        (child, "full: true", 0, allowed),
         (child, "errors: EIO, operations: [sync]", 1, crashed),
-        (other_child, "errors: EIO, path: /other", 2, "possibly because of disk errors"),
-        (late_child, "errors: EIO, operations: [append]", 1, crashed),
-        (late_child, "corrupt: {}, operations: [append]", 2, "possibly because a fault corrupted"),
     ] {
         let step = format!("{{at: 1s, for: 2s, disk: {{{fault}, target: tests}}}}");
         let steps = if fault.is_empty() { "" } else { &step };
         let scenario = format!(
             "scenario: x
 system: {{compose: compose.yaml, use: {{tests: {{run: [{command}]}}}}}}
-default_properties: {{services-recover: false}}
+recovery: false
 phases: [{{phase: a, for: 9s, steps: [{steps}]}}]"
         );
         write(&project, "x.yaml", &scenario);

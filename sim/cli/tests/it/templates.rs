@@ -63,10 +63,7 @@ fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
         volumes: [./http:/usr/local/bin/http]}";
     write(&project, "compose.yaml", compose);
     let (status, text) = squall(&project, &["run", "."]);
-    assert!(
-        status == 1 && text.contains("no-unexpected-exit") && text.contains("--test"),
-        "{text}"
-    );
+    assert!(status == 1 && text.contains("was not restarted") && text.contains("--test"), "{text}");
     let test = "tests: sh -c 'sleep 2; http get web 0.01'";
     let (status, text) = squall(&project, &["run", ".", "--test", test]);
     assert_eq!(status, 0, "{text}");

@@ -184,7 +184,7 @@ def on_hangup(handler):
 
 #[test]
 #[needs(GUESTS, PYTHON)]
-fn unsupported_syscall_is_inconclusive_only_if_its_caller_fails_before_the_next_fault() {
+fn unsupported_syscall_is_inconclusive_only_if_the_baseline_does_not_work_with_it() {
     let unhealthy = ", healthcheck: {test: [CMD, 'false'], interval: 1s}";
     let hangup = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
 phases:
@@ -216,53 +216,6 @@ properties: [{finally: done, service: app, command: [test, -e, /tmp/done]}]";
 
 #[test]
 #[needs(GUESTS, PYTHON)]
-fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
-    let exec = |status: u8, keys: &str| {
-        format!("exec: {{target: app, command: [python3, -S, /tmp/p.py, '{status}']{keys}}}")
-    };
-    let script = "open('/tmp/p.py', 'w').write('import ctypes, sys; \
-        ctypes.CDLL(None).syscall(%d); sys.exit(int(sys.argv[1]))' % IO_SETUP); on_hangup(int); serve(200)";
-    for (name, [first, middle, last], expected) in [
-        ("second", [exec(0, ""), exec(0, ""), exec(1, "")], 2),
-        ("second-after-fault", [exec(0, ""), "signal: {app: SIGHUP}".to_owned(), exec(1, "")], 2),
-        ("tolerated", [exec(1, ", status: 1"), exec(0, ""), exec(0, "")], 0),
-    ] {
-        let steps = format!("{{at: 1s, {first}}}, {{at: 2s, {middle}}}, {{at: 3s, {last}}}");
-        let rest = format!("phases: [{{phase: run, for: 4s, steps: [{steps}]}}]");
-        let (status, text) = run_python(name, script, "", &rest);
-        assert_eq!(status, expected, "{name}: {text}");
-    }
-}
-
-#[test]
-#[needs(GUESTS, PYTHON)]
-fn syscall_of_a_command_explains_only_its_own_failed_check() {
-    let exec = |script: &str, status: u8| {
-        let script = format!(
-            "import ctypes; from sys import exit; call = ctypes.CDLL(None).syscall; {script}"
-        );
-        format!("exec: {{target: app, command: [python3, -S, -c, {script:?}], status: {status}}}")
-    };
-    let (unsupported, unrelated) = ("call(449); exit(1)", exec("exit(1)", 0));
-    let request = "call(425); import socket; peer = socket.create_connection((b'peer', 80)); \
-        peer.send(b'GET / HTTP/1.1\\r\\nHost: peer\\r\\n\\r\\n'); peer.recv(4096); exit(1)";
-    let settings =
-        ", privileged: true}\n  peer: {image: example/peer, x-squall: {use: stub}, expose: [80]";
-    let crashes = "time.sleep(2); ctypes.string_at(0)";
-    for (name, script, steps, expected) in [
-        ("main-crash", crashes, exec(unsupported, 1), 1),
-        ("expected-status", "serve(200)", format!("{}, {unrelated}", exec(unsupported, 1)), 1),
-        ("no-response", "serve(200)", exec("call(425); exit(1)", 0), 2),
-        ("response", "serve(200)", exec(request, 0), 1),
-    ] {
-        let rest = format!("phases: [{{phase: run, for: 3s, steps: [{steps}]}}]");
-        let (status, text) = run_python(name, script, settings, &rest);
-        assert_eq!(status, expected, "{name}: {text}");
-    }
-}
-
-#[test]
-#[needs(GUESTS, PYTHON)]
 fn recent_syscall_is_unsupported() {
     let script = "FUTEX_WAITV = 449; call(FUTEX_WAITV); os._exit(1)";
     let (status, text) = run_python("recent", script, "", CLIENT);
@@ -271,7 +224,7 @@ fn recent_syscall_is_unsupported() {
 
 #[test]
 #[needs(GUESTS, PYTHON)]
-fn io_uring_is_mentioned_only_if_its_caller_fails() {
+fn io_uring_is_mentioned_only_if_the_system_does_not_serve() {
     for (name, then, expected) in [("probe", "serve(200)", 0), ("required", "serve(500)", 1)] {
         let script = format!("call(IO_URING_SETUP); {then}");
         let (status, text) = run_python(name, &script, "", CLIENT);

@@ -207,7 +207,7 @@ fn table_reports_unexpected_result() {
     let text = out(&output);
     assert_contains(
         &text,
-        &["It answers. Always.\n\nweb (broken), seed 1\n  FAIL   no-failed-request"],
+        &["It answers. Always.\n\nweb (broken), seed 1\n  FAIL           no-failed-request"],
     );
     let replays = Vec::from_iter(text.lines().filter(|line| line.contains("replay")));
     assert_eq!(replays, ["  replay: squall run web.yaml --variant broken --seed 1"]);

@@ -40,7 +40,7 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
 
     let none = expect_status(&directory, "why f.yaml --trace-request 812", 254);
     assert_eq!(out(&none), "");
-    assert_contains(&err(&none), &["there is no request 812: 20 were sent"]);
+    assert_contains(&err(&none), &["there is no request 812: "]);
 }
 
 /// Creates the order system with a bug of `app.py`, and these services in addition to Redis.

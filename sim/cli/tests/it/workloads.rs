@@ -47,17 +47,14 @@ fn shell(script: &str) -> String {
 
 #[test]
 #[needs(GUESTS)]
-fn service_that_exits_with_an_error_fails_the_run_unless_the_property_is_off() {
+fn service_that_exits_with_an_error_fails_the_run_unless_that_is_allowed() {
     let services =
         "  tests: {image: example/tests, command: [sh, -c, 'sleep 3; echo oops; exit 1']}\n";
     let phases = "phases: [{phase: all, for: 10s}]\n";
     let run = Run::new("exit", services, phases, &[]);
-    assert_eq!(
-        run.expect("failed", "no-unexpected-exit")["property"]["example"]["details"],
-        "oops"
-    );
-    let off = format!("{phases}default_properties: {{no-unexpected-exit: false}}");
-    assert_eq!(Run::new("exit", services, &off, &[]).0["verdict"], "inconclusive");
+    assert_eq!(run.expect("failed", "services-recover")["property"]["example"]["details"], "oops");
+    let off = format!("{phases}exits: {{tests: allowed}}");
+    assert_eq!(Run::new("exit", services, &off, &[]).0["verdict"], "passed");
 }
 
 #[test]
@@ -149,6 +146,7 @@ fn stop_faults_heals_active_faults_and_suppresses_new_ones() {
     let steps = "[{isolate: web}, {at: 4s, kill: web}]";
     let scenario =
         format!("phases: [{{phase: a, workload: {{{}}}, steps: {steps}}}]", shell(&script));
+    let scenario = scenario + "\nallow_ineffective_faults: true";
     let run = Run::new("quiet", &format!("{IDLE}{WEB}"), &scenario, &[]);
     run.expect("passed", "exits with 0");
 }
@@ -211,7 +209,7 @@ properties: [{unreachable: a panic, log: panicked}]";
              command: [sh, -c, {script:?}]}}\n"
         );
         let run = Run::new("worker", &format!("{WEB}{worker}"), scenario, &[]);
-        assert_eq!(run.expect(verdict, "no-unexpected-exit")["passed"], verdict == "passed");
+        assert_eq!(run.expect(verdict, "services-recover")["passed"], verdict == "passed");
     }
 }
 

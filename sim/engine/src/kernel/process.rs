@@ -60,12 +60,6 @@ impl Kernel {
         Ok((id, local))
     }
 
-    /// Returns true if the socket is listening, not merely bound.
-    fn is_listening(&self, id: SocketId) -> bool {
-        let socket = self.sockets.get(id.slot);
-        matches!(socket, Some(KernelSocket::Listener(listener)) if listener.backlog > 0)
-    }
-
     /// Returns the address for `::1` if `target` is on `127.0.0.1`, and only `::1` accepts
     /// connections on its port.
     pub(crate) fn ipv6_fallback(&self, target: SocketAddr) -> Option<SocketAddr> {

@@ -11,7 +11,6 @@ use crate::sandbox::Sandbox;
 use crate::scheduler::thread::ThreadStatus;
 use crate::syscalls::changes::track_change;
 use crate::syscalls::cost::{update_write_budget, writes_to_file};
-use crate::syscalls::files::observe_full_disk;
 use crate::syscalls::sync::sync_write_target;
 use crate::syscalls::write_errors::udp_socket_with_error;
 use crate::syscalls::{self, Action, Mode, Operation};
@@ -32,7 +31,6 @@ pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadSt
     if stop == ThreadStop::Syscall {
         pty::observe_syscall_stop(sandbox, thread);
     }
-    observe_full_disk(sandbox, thread, stop);
     // The watchdog rarely samples a thread that makes many transparent stops.
     if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_)) {
         sandbox.sample_memory(Some(thread));

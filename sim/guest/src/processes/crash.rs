@@ -1,7 +1,7 @@
 //! Determines the causes of crashes, and reports those of processes other than the main process,
 //! whose exit status is the container's.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use squall_fault::ProcessSignal;
 
 use super::{GuestProcess, ProcessId, Processes};
@@ -35,33 +35,10 @@ impl GuestProcess {
 }
 
 impl Processes {
-    /// Returns the message that reports a termination by `signal` at the monotonic time `now_ns`, if
-    /// that is a crash.
-    pub(crate) fn crash_message(
-        &self,
-        process: ProcessId,
-        signal: i32,
-        now_ns: u64,
-    ) -> Option<String> {
+    /// Returns the message that reports a termination by `signal`, if that is a crash.
+    pub(crate) fn crash_message(&self, process: ProcessId, signal: i32) -> Option<String> {
         let info = &self[process];
-        let (signal, age_us) =
-            (info.crash_signal(signal)?, now_ns.saturating_sub(info.started_ns) / 1000);
-        let crash = json!({"program": info.program, "signal": signal, "age_us": age_us});
-        Some(self.with_disk_error(process, json!({"squall_crash": crash})))
-    }
-
-    /// Returns the message that reports that init has called `abort`.
-    pub(crate) fn init_abort_message(&self, process: ProcessId) -> String {
-        self.with_disk_error(process, json!({"squall_init_abort": true}))
-    }
-
-    /// Formats a message about `process`, and adds which process has received a disk error, if any.
-    fn with_disk_error(&self, process: ProcessId, mut message: Value) -> String {
-        if self[process].has_disk_error {
-            message["with_disk_error"] = "this-process".into();
-        } else if self.table.iter().any(|it| it.has_disk_error) {
-            message["with_disk_error"] = "other-process".into();
-        }
-        message.to_string()
+        let crash = json!({"program": info.program, "signal": info.crash_signal(signal)?});
+        Some(json!({"squall_crash": crash}).to_string())
     }
 }

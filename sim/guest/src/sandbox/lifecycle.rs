@@ -179,7 +179,7 @@ impl Sandbox {
             self.exit = Some(status);
             return;
         }
-        let crash = |signal| self.processes.crash_message(process, signal, self.clock.now_ns);
+        let crash = |signal| self.processes.crash_message(process, signal);
         if let Some(crash) = signal.and_then(crash) {
             self.host.out.message(self.processes[process].command_id, &crash);
         }
@@ -194,7 +194,7 @@ impl Sandbox {
         let info = self.process(thread);
         // If SIGABRT does not terminate the process, `abort` executes a faulting instruction.
         if info.has_discarded_abort() {
-            let message = self.processes.init_abort_message(self.scheduler[thread].process);
+            let message = serde_json::json!({"squall_init_abort": true}).to_string();
             self.host.out.message(info.command_id, &message);
             signal = libc::SIGABRT;
         }

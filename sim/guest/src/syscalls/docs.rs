@@ -109,17 +109,7 @@ An intercepted syscall takes {stop_us} µs unless another time is given. [File d
 
 These work in Docker, some only in recent versions, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
 Many programs fall back to another syscall, so the call alone does not change the verdict.
-If the container fails after the call and before the next fault, the run is inconclusive. This period starts at the service's first call that is not a command's.
-The container has failed if it exits unsuccessfully, one of its processes crashes, or its liveness probe fails.
-In a run with a failed check, it has also failed if:
-
-- it neither serves a request nor receives a response, and a property is violated in it or in a connected container;
-- it does not become ready, or the system does not start and the cause may be a container that is connected to it;
-- all requests of a client that is connected to it fail, or some do in a phase that misses an expectation before the first fault;
-- a child process fails, and the container does not listen, serve or receive a response afterwards.
-
-A command's call explains only that command's failure before the next fault: it fails its own check, violates a property that it reports,
-or reports failed operations.
+A run that fails is [inconclusive](verdicts.md#reasons-for-an-inconclusive-run), unless the same scenario without faults makes the call too, and works.
 
 {unsupported}
 ## Absent
@@ -134,15 +124,9 @@ Docker's default seccomp profile denies these too. `cap_add`, `privileged` and `
 
 {denied}
 The following fail with `ENOSYS`, where Docker's default profile returns `EPERM`. Runtimes such as Node.js probe them at every start, so a report
-mentions one only if a check failed and so did the container, as defined [above](#unsupported). Evidence that the caller works excludes a failure:
+mentions one only if the system does not start, or serves no request.
 
-- a crash does not count if the container serves a request after the call;
-- the container's other failures do not count if a client that depends on it has a successful request after the call;
-- a command's failure does not count if its container receives a response between the call and the failure.
-
-Only a command that makes the syscall before the first fault after the service's first call counts.
-
-Under the default profile, the report has a note and the verdict does not change. Otherwise the call may work in production, so the run is inconclusive.
+Under the default profile, the report has a note and the verdict does not change. Otherwise the call may work in production, so a run that fails is inconclusive.
 This applies to a privileged container, to a Compose service whose `security_opt` selects another seccomp profile or none,
 and to a Kubernetes container whose `seccompProfile` is not `RuntimeDefault`.
 

@@ -20,7 +20,7 @@ use crate::safe_open::GuestRoot;
 use crate::sandbox::{CompletionHook, HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::lock::nonblocking_command;
 use crate::scheduler::wait::ThreadWait;
-use crate::tracee::{self, Registers, Syscall, ThreadStop};
+use crate::tracee::{self, Syscall};
 
 /// The data as returned by the simulated disk, or an errno.
 pub(super) type DiskResult = Result<Bytes, i32>;
@@ -39,12 +39,8 @@ pub(super) fn submit_to_disk(
     let job = async move {
         let result = disk.simulate_access(access, &path, Bytes::from(data)).await;
         let result = result.map_err(|error| error.raw_os_error().unwrap_or(libc::EIO));
-        Box::new(move |sandbox: &mut Sandbox, thread| {
-            let decision = decide(sandbox, thread, result);
-            let is_error = matches!(decision, SyscallResult::Return(..0));
-            sandbox.processes[sandbox.scheduler[thread].process].has_disk_error |= is_error;
-            decision
-        }) as CompletionHook
+        Box::new(move |sandbox: &mut Sandbox, thread| decide(sandbox, thread, result))
+            as CompletionHook
     };
     sandbox.scheduler.add_job(thread, Box::pin(job));
     ThreadWait::default()
@@ -137,31 +133,6 @@ fn is_on_full_disk(sandbox: &Sandbox, thread: ThreadId, path: &Path) -> bool {
 pub(super) fn has_full_disk(sandbox: &Sandbox) -> bool {
     sandbox.files.has_disk_fault()
         && (sandbox.files.store().is_full() || volumes(&sandbox.host).any(|it| it.files.is_full()))
-}
-
-/// Records an error that the kernel returns because of a disk-full fault: ENOSPC, a short write, or
-/// a SIGBUS for a store to a mapped file.
-pub(crate) fn observe_full_disk(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) {
-    if !has_full_disk(sandbox) {
-        return;
-    }
-    let (tid, call) =
-        (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].registers.syscall());
-    let is_short_write = |exit: Registers| {
-        exit.syscall().number == call.number
-            && row(call.number).operation == Operation::Write
-            && SyscallBuffers::from_syscall(tid, &call)
-                .is_some_and(|it| (exit.result() as u64) < it.total_len())
-            && disk_fd_path(sandbox, thread, call.int(0)).is_some()
-    };
-    let is_error = match stop {
-        ThreadStop::Syscall => tracee::registers(tid).is_ok_and(|exit| {
-            !exit.is_at_entry()
-                && (exit.result() == -i64::from(libc::ENOSPC) || is_short_write(exit))
-        }),
-        _ => stop == ThreadStop::Signal(libc::SIGBUS),
-    };
-    sandbox.processes[sandbox.scheduler[thread].process].has_disk_error |= is_error;
 }
 
 /// Handles a write during a disk fault: the simulated disk sees it first, then the kernel executes

@@ -14,8 +14,7 @@ fi
 results=$(mktemp -d)
 trap 'rm -r "$results"' EXIT
 for time in first second; do
-    # The scenario has no checks, so the sweep is inconclusive (status 2).
-    "$SQUALL" sweep "$here/seeds.yaml" --seeds "$seeds" --output "$results/$time" >/dev/null || test $? = 2
+    "$SQUALL" sweep "$here/seeds.yaml" --seeds "$seeds" --output "$results/$time" >/dev/null
     # Keep one line per seed, without the wall-clock time.
     grep '"seed"' "$results/$time" | sed 's/"wall_ms":[0-9]*,//' >"$results/$time.runs"
 done

@@ -1,9 +1,6 @@
-//! Marks failures as inconclusive if the local machine was overloaded, because they cannot be
-//! distinguished from real failures.
+//! Detects that the local machine was overloaded, which can make checks fail.
 
 use std::time::Duration;
-
-use squall_record::{Invariant, Summary, Verdict};
 
 /// Maximum ratio of this thread's run queue wait time to its CPU time before the machine counts as
 /// overloaded.
@@ -40,39 +37,18 @@ impl ThreadCpuTime {
     }
 }
 
-/// Turns failed checks into inconclusive ones if the machine has been overloaded since `since`.
-pub(crate) fn discount_failures_if_overloaded(summary: &mut Summary, since: &ThreadCpuTime) {
+/// Describes the load if the machine has been overloaded since `since`.
+pub(crate) fn overload_since(since: &ThreadCpuTime) -> Option<String> {
     let waiting = ThreadCpuTime::now().waiting_since(since);
-    if waiting > WAITING_MAX && summary.verdict == Verdict::Failed {
-        mark_inconclusive(summary, waiting);
-    }
-}
-
-fn mark_inconclusive(summary: &mut Summary, waiting: f64) {
-    let phases = summary.phases.iter_mut();
-    let expectations = phases.flat_map(|phase| &mut phase.expectations);
-    let expectations = expectations.map(|expectation| &mut expectation.passed);
-    let invariants = summary.invariants.iter_mut();
-    let results = expectations.chain(invariants.map(|invariant| &mut invariant.passed));
-    for passed in results.filter(|passed| **passed == Some(false)) {
-        *passed = None;
-    }
-    summary.invariants.push(Invariant {
-        name: "machine-not-overloaded".to_owned(),
-        passed: None,
-        detail: format!(
-            "failures are inconclusive because the machine was overloaded: run queue wait time was {waiting:.1} \
-             times the CPU time"
-        ),
-        ..Invariant::default()
-    });
-    summary.verdict = summary.compute_verdict();
+    (waiting > WAITING_MAX).then(|| {
+        format!(
+            "the machine was overloaded: run queue wait time was {waiting:.1} times the CPU time"
+        )
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -82,19 +58,5 @@ mod tests {
         assert!((after.waiting_since(&before) - 2.0).abs() < 1e-9);
         assert_eq!(before.waiting_since(&before), 0.0);
         assert!(ThreadCpuTime::parse("").is_none());
-    }
-
-    #[test]
-    fn failures_on_an_overloaded_machine_become_inconclusive() {
-        let invariant = |passed| json!({"name": "recovers", "passed": passed, "detail": ""});
-        let mut summary: Summary = serde_json::from_value(json!({
-            "scenario": "s", "seed": 1, "verdict": "failed", "virtual_ms": 1, "wall_ms": 1, "events": 0,
-            "trace_hash": "", "phases": [], "invariants": [invariant(true), invariant(false)],
-        }))
-        .unwrap();
-        mark_inconclusive(&mut summary, 3.0);
-        assert_eq!(summary.verdict, Verdict::Inconclusive);
-        let passed = summary.invariants.iter().map(|invariant| invariant.passed);
-        assert!(passed.eq([Some(true), None, None]));
     }
 }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::BoxFuture;
+use squall_check::verdict::Check;
 use squall_fault::Link;
 use squall_record::{Event, IgnoredSetting, PlatformKind, RunRecord};
 use squall_runner::journal::Journal;
 use squall_runner::platform::{Platform, SystemFuture, SystemUnderTest};
-use squall_runner::runner::{RunMeasurements, run_check};
+use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, RunOptions, Runner};
 use squall_scenario::file::{Fault, StartMode};
 use squall_scenario::{Scenario, ScenarioPlan};
@@ -55,7 +56,8 @@ fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
         .collect()
 }
 
-/// Runs a plan on the platform that `begin` creates. `kind` is stored in the record.
+/// Runs a plan on the platform that `begin` creates. `kind` is stored in the record, which has no
+/// verdict and is not masked.
 pub async fn run_plan<W: RealPlatform>(
     plan: &ScenarioPlan,
     options: &RunOptions,
@@ -106,13 +108,10 @@ pub async fn run_plan<W: RealPlatform>(
     if has_lost_power && record.summary.ignored.is_empty() {
         record.summary.notes.push(POWER_OFF_NOTE.to_owned()); // the step was requested
     }
-    busy::discount_failures_if_overloaded(&mut record.summary, &cpu_time);
+    record.overload = busy::overload_since(&cpu_time);
     if !failed.is_empty() {
-        let missing = run_check("all-faults-applied", None, failed.join("; "));
-        record.summary.invariants.push(missing);
-        record.summary.verdict = record.summary.compute_verdict();
+        record.summary.invariants.push(Check::EveryStepIsDone.no_answer(failed.join("; ")));
     }
-    plan.secrets.mask(&mut record);
     record
 }
 

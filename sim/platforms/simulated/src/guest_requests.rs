@@ -36,7 +36,8 @@ struct Attempt {
     host: HostId,
     client: Name,
     is_command: bool,
-    is_connecting: bool,
+    /// The end of the handshake, or `u64::MAX` during it. It is 0 if there was none, or it failed.
+    connected_us: u64,
     destination: Destination,
     /// The method and URL, once the request has been written.
     request: Option<(String, String)>,
@@ -70,7 +71,7 @@ impl GuestRequests {
                 if packet.kind == PacketKind::SynAck =>
             {
                 if let Some(index) = self.pending.get(&call.id) {
-                    self.attempts[*index].is_connecting = false;
+                    self.attempts[*index].connected_us = event.network.at_ns / 1_000;
                 }
             }
             (NetworkEventKind::Delivered(packet), _)
@@ -92,10 +93,14 @@ impl GuestRequests {
         if !record.requests.is_empty() {
             return;
         }
-        // The simulated handshake continues after a guest has closed its socket. Commands have ended.
-        let end = (record.summary.virtual_ms * 1_000, HttpResult::Failure(Failure::Timeout));
-        for attempt in self.attempts.iter_mut().filter(|it| it.is_connecting) {
-            attempt.end = Some(end).filter(|end| attempt.is_command && end.0 > attempt.sent_us);
+        // The simulated handshake continues after a guest has closed its socket, even beyond healing.
+        let healed_us = record.quiet_period_us.as_ref().map(|it| it.start);
+        for attempt in self.attempts.iter_mut().filter(|it| it.request.is_none()) {
+            let end_us = healed_us.filter(|at_us| *at_us > attempt.sent_us);
+            let end_us = end_us.unwrap_or(record.summary.virtual_ms * 1_000);
+            if attempt.is_command && attempt.sent_us < end_us && end_us <= attempt.connected_us {
+                attempt.end = Some((end_us, HttpResult::Failure(Failure::Timeout)));
+            }
         }
         for Attempt { host, client, is_command, destination, request, sent_us, end, .. } in
             &self.attempts
@@ -135,9 +140,9 @@ impl GuestRequests {
         if let Some(call) = call {
             self.pending.insert(call.id, self.attempts.len());
         }
-        let (is_connecting, request, end) = (false, None, None);
+        let (connected_us, request, end) = (0, None, None);
         let attempt =
-            Attempt { host, client, is_command, is_connecting, destination, request, sent_us, end };
+            Attempt { host, client, is_command, connected_us, destination, request, sent_us, end };
         self.attempts.push(attempt);
         self.attempts.last_mut()
     }
@@ -146,12 +151,15 @@ impl GuestRequests {
         if socket.operation == SocketOperation::Connect
             && let Some(attempt) = self.begin(event, Destination::Port(call.server.port()))
         {
-            attempt.is_connecting = true;
+            attempt.connected_us = u64::MAX;
         }
         let Some(failure) = CallEnd::of(socket).and_then(failure) else { return };
         let Some(index) = self.pending.remove(&call.id) else { return };
         let attempt = &mut self.attempts[index];
-        let was_connecting = std::mem::take(&mut attempt.is_connecting);
+        let was_connecting = attempt.connected_us == u64::MAX;
+        if was_connecting {
+            attempt.connected_us = 0;
+        }
         // Clients try each address of `localhost` in turn.
         if attempt.request.is_some() || (was_connecting && !call.server.ip().is_loopback()) {
             attempt.end = Some((event.network.at_ns / 1_000, HttpResult::Failure(failure)));

@@ -29,7 +29,6 @@
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `host_table` | the names, addresses and running commands of hosts |
 //! | `lookups` | failed DNS lookups |
-//! | `refusals` | tests that use a wrong address or name |
 //! | `trace_file` | the event trace as a file |
 //!
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
@@ -61,7 +60,6 @@ mod pods;
 mod policy_net;
 mod programs;
 pub mod protocol;
-mod refusals;
 mod run;
 mod run_command;
 mod shell;

@@ -81,7 +81,7 @@ pub(crate) fn failed_connection(call: &SocketCall, hosts: &HostTable) -> Option<
 }
 
 /// Describes failed lookups, if there are any.
-pub(crate) fn describe_unknown_names<'a>(
+fn describe_unknown_names<'a>(
     service: &str,
     names: impl IntoIterator<Item = &'a String>,
 ) -> Option<String> {

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use squall_check::verdict::{self, ControlResult};
 use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_container::dns::DnsCaching;
 use squall_container::hosts::HostId;
@@ -38,9 +39,7 @@ use crate::shell::ShellSession;
 use crate::startup::StartupTimes;
 use crate::system::ComposeSystem;
 use crate::warm::{self, WarmFiles};
-use crate::{
-    ContainerExec, command_words, docker_api, kubernetes_api, notes, refusals, trace_file,
-};
+use crate::{ContainerExec, command_words, docker_api, kubernetes_api, notes, trace_file};
 
 /// The address of the cluster's DNS service. k3s uses the tenth address of the service range.
 const CLUSTER_DNS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 43, 0, 10)), 53);
@@ -51,7 +50,8 @@ const VIRTUAL_SLACK: Duration = Duration::from_secs(3_600);
 /// The extra virtual time, and the real-time idle limit, for a run with a shell or a breakpoint.
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 3_600);
 
-/// Runs a plan in the simulation and returns its masked record. `exec` runs a command in a
+/// Runs a plan in the simulation and its controls, and returns its masked record.
+/// `exec` runs a command in a
 /// container, like `docker exec`.
 pub fn run(
     plan: &ScenarioPlan,
@@ -60,11 +60,16 @@ pub fn run(
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, RunError> {
     let mut record = run_unmasked(plan, exec, options, progress, None)?;
+    verdict::apply(&plan.rules(), &mut record, |control| {
+        let options = RunOptions { seed: options.seed, ..RunOptions::default() };
+        let record = run_unmasked(&plan.control(control), exec, &options, Arc::new(()), None)?;
+        Ok(ControlResult::new(&plan.rules(), &record))
+    })?;
     plan.secrets.mask(&mut record);
     Ok(record)
 }
 
-/// Like [`run`], but the caller must mask the record. A `shell` may stay open indefinitely, so it
+/// Like [`run`], but the record has no verdict and is not masked. A `shell` may stay open indefinitely, so it
 /// disables the watchdog that detects blocking programs.
 pub fn run_unmasked(
     plan: &ScenarioPlan,
@@ -159,8 +164,6 @@ pub fn run_plan(
     };
     let mut record = runner_outcome.into_record(measurements, journal);
     record.summary.invariants.extend(shell_check);
-    let wrong_address = refusals::check(plan, &record, &outcome.wrong_ports, &unknown_names);
-    record.summary.invariants.extend(wrong_address);
     record.summary.notes.extend(notes::unknown_names(&record, &unknown_names));
     add_plan_facts(&mut record, plan);
     observers.add_to(&mut record, plan, options, &outcome.wrong_ports);
@@ -242,8 +245,8 @@ impl RunObservers {
             tap: self.calls.as_ref().map(CallTracker::tap),
             preemptions: self.preemptions.clone(),
             reader: Box::new(move |host, line| for_lines.record_line(host, &line)),
-            process_observer: Box::new(move |at, host, name, event| {
-                journal.record_process(at, host, name, event)
+            process_observer: Box::new(move |_, host, _, event| {
+                journal.record_process(host, event)
             }),
         })
     }
@@ -381,7 +384,7 @@ fn create_system(
     }
 }
 
-/// Adds the containers and the unsupported and ignored settings of a plan, and updates the verdict.
+/// Adds the containers and the unsupported and ignored settings of a plan.
 fn add_plan_facts(record: &mut RunRecord, plan: &ScenarioPlan) {
     for difference in &plan.outline.unsupported {
         let origin = difference.origin.as_ref().map(|origin| format!("{origin}: "));
@@ -389,7 +392,6 @@ fn add_plan_facts(record: &mut RunRecord, plan: &ScenarioPlan) {
     }
     let tls = notes::unterminated_tls(plan, record);
     record.summary.unsupported.extend(tls);
-    record.summary.verdict = record.summary.compute_verdict();
     let ignored = plan.outline.without_effect.iter().map(|(what, origin)| IgnoredSetting {
         file: origin.file.to_string(),
         line: origin.line,

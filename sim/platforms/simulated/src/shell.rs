@@ -10,11 +10,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use squall_check::verdict::Check;
 use squall_container::HostManager;
 use squall_guest::Console;
 use squall_record::{Invariant, Name, PhaseView};
 use squall_runner::platform::{Platform, SystemUnderTest};
-use squall_runner::runner::{ProgressListener, Runner, RunnerOutcome, run_check};
+use squall_runner::runner::{ProgressListener, Runner, RunnerOutcome};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -24,9 +25,6 @@ use super::platform::SimulatedPlatform;
 const OPEN_DELAY: Duration = Duration::from_millis(1);
 
 const OPENED: &str = "shell opened; a replay requires the same input";
-
-/// Name of the check that is reported if the requested shell could not be opened.
-const SHELL_CHECK: &str = "the-shell-opens";
 
 /// A request to open a shell during a run.
 #[derive(Debug)]
@@ -97,7 +95,7 @@ impl ShellSession {
             },
             opened = &mut shell => (scenario.await, opened),
         };
-        (outcome, opened.err().map(|reason| run_check(SHELL_CHECK, None, reason)))
+        (outcome, opened.err().map(|reason| Check::ShellOpens.no_answer(reason)))
     }
 
     async fn open(

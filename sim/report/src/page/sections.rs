@@ -56,11 +56,14 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
         }
         writeln!(out, "</ul>")?;
     }
-    let requests = &record.requests;
-    let mut metrics = match requests.iter().map(|one| one.latency_us).max() {
+    let requests = record.counted_requests();
+    let mut metrics = match requests.clone().map(|one| one.latency_us).max() {
         Some(max_us) => vec![
-            (format!("{}s", operation::noun(requests)), requests.len().to_string()),
-            ("failed".to_owned(), requests.iter().filter(|one| !one.is_ok()).count().to_string()),
+            (
+                format!("{}s", operation::noun(&record.requests)),
+                requests.clone().count().to_string(),
+            ),
+            ("failed".to_owned(), requests.filter(|one| !one.is_ok()).count().to_string()),
             ("max latency".to_owned(), span(max_us)),
         ],
         None => Vec::new(),
@@ -455,11 +458,11 @@ fn write_properties(
 
 /// Writes the run's notes.
 pub(super) fn write_notes(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
-    if summary.notes.is_empty() && summary.verbose_notes.is_empty() {
+    if summary.exits.is_empty() && summary.notes.is_empty() && summary.verbose_notes.is_empty() {
         return Ok(());
     }
     writeln!(out, "<section>\n<h2>Notes</h2>\n<ul>")?;
-    for note in summary.notes.iter().chain(&summary.verbose_notes) {
+    for note in summary.exits.iter().chain(&summary.notes).chain(&summary.verbose_notes) {
         writeln!(out, "<li>{}</li>", HtmlEscaped(note).to_string().replace('\n', "<br>"))?;
     }
     writeln!(out, "</ul>\n</section>")

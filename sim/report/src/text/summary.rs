@@ -62,18 +62,20 @@ pub(super) fn write_requests(
     width: usize,
 ) -> io::Result<()> {
     let (requests, phases) = (&record.requests, &record.summary.phases);
-    let max_us = requests.iter().map(|one| one.latency_us).max();
+    let counted = record.counted_requests();
+    let max_us = counted.clone().map(|one| one.latency_us).max();
     let (Some(first), Some(last), Some(max_us)) = (phases.first(), phases.last(), max_us) else {
         return Ok(());
     };
     let mut table = TextTable::new();
-    let (all, failed) = (requests.len(), requests.iter().filter(|one| !one.is_ok()).count());
+    let (all, failed) =
+        (counted.clone().count(), counted.clone().filter(|one| !one.is_ok()).count());
     let failures = match failed {
         0 => "0 failed".to_owned(),
         _ => format!("{BAD}{failed} failed{BAD:#} ({})", outages::percent(failed, all)),
     };
     let indeterminate = HttpResult::Reported(Outcome::Indeterminate);
-    let failures = match requests.iter().filter(|one| one.outcome == indeterminate).count() {
+    let failures = match counted.clone().filter(|one| one.outcome == indeterminate).count() {
         0 => failures,
         count => format!("{failures}, {count} of them indeterminate"),
     };
@@ -86,7 +88,7 @@ pub(super) fn write_requests(
         table.row(PLAIN, [if index == 0 { "errors" } else { "" }, reason]);
     }
 
-    let responses = requests.iter().filter(|one| {
+    let responses = counted.filter(|one| {
         !matches!(one.outcome, HttpResult::Failure(_)) && one.outcome != indeterminate
     });
     let mut latencies: Vec<u64> = responses.map(|one| one.latency_us).collect();

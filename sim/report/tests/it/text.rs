@@ -182,8 +182,6 @@ fn inconclusive_headline_gives_the_reason() {
     record.summary.phases.remove(0);
     let headline = "kill-follower: cannot evaluate success in \"silence\" (nothing to count)";
     assert!(one_screen(&record).contains(headline), "{}", one_screen(&record));
-    record.summary.phases.clear();
-    assert!(one_screen(&record).contains("kill-follower: the scenario has no checks"));
 }
 
 #[test]

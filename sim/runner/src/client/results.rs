@@ -3,15 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use squall_check::requests;
-use squall_record::{
-    Failure, FaultEffects, HttpResult, Invariant, Property, PropertyExample, PropertyKind,
-    RunRecord, Symptom,
-};
+use squall_check::verdict::Check;
+use squall_record::{Invariant, Property, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
-use squall_scenario::file::{ExpectedQuantity, Scenario, ScenarioClient};
-
-use crate::runner::run_check;
+use squall_scenario::file::{Scenario, ScenarioClient};
 
 /// The number of denied requests that an expired session does not explain, for each user.
 const DENIED_MAX: u32 = 3;
@@ -49,20 +44,14 @@ pub(super) fn step_name(request: &FlowRequest) -> String {
 }
 
 impl FlowTally {
-    /// Returns the checks that did not pass. Passed ones are omitted, because they would let a
-    /// scenario without checks pass.
-    pub(super) fn results(
-        &self,
-        scenario: &Scenario,
-        client: &ScenarioClient,
-        record: &RunRecord,
-    ) -> Vec<Invariant> {
+    /// Returns the checks that did not pass.
+    pub(super) fn results(&self, scenario: &Scenario, client: &ScenarioClient) -> Vec<Invariant> {
         let name = &client.name.value;
-        if self.violations.is_empty() && self.is_untested(scenario, client, record) {
+        if self.violations.is_empty() && self.is_untested(client) {
             let reason = self.first_rejection.as_deref().or(self.first_error.as_deref());
             let reason = reason.unwrap_or("its load ended before the last step");
             let detail = format!("{name} completed no iteration: {reason}");
-            return vec![run_check("flows-complete", None, detail)];
+            return vec![Check::FlowsComplete.no_answer(detail)];
         }
         // Ignoring the status of an expired session must not hide that logins no longer work.
         let is_ignored = |status| StatusRange::any_contains(&client.ignore_status, status);
@@ -74,7 +63,7 @@ impl FlowTally {
             let detail = format!(
                 "{name} lost access: {count} requests got status 401 or 403 since its last success"
             );
-            return vec![run_check("flows-complete", None, detail)];
+            return vec![Check::FlowsComplete.no_answer(detail)];
         }
         let results = self.violations.iter().map(|(step, violation)| Invariant {
             name: format!("{name}: {step} responds as expected"),
@@ -93,56 +82,14 @@ impl FlowTally {
         results.collect()
     }
 
-    /// A client that repeats one request without checks needs only a response that is not an
-    /// unexpected redirect. It may have no response if a fault or the scenario explains that.
-    fn is_untested(
-        &self,
-        scenario: &Scenario,
-        client: &ScenarioClient,
-        record: &RunRecord,
-    ) -> bool {
+    /// A client that repeats one request without checks is untested only if all of its responses are
+    /// unexpected redirects.
+    fn is_untested(&self, client: &ScenarioClient) -> bool {
         let has_checks =
             |one: &FlowRequest| one.expect != ResponseCheck::default() || !one.capture.is_empty();
         let is_flow =
             client.login.len() + client.flow.len() > 1 || client.requests().any(has_checks);
-        let is_explained = || {
-            requires_failed_requests(scenario) || is_always_under_fault(record, &client.name.value)
-        };
-        let is_exempt =
-            self.has_regular_response || (self.first_rejection.is_none() && is_explained());
-        self.has_sent && !self.has_completed && (is_flow || !is_exempt)
+        let is_redirected = !self.has_regular_response && self.first_rejection.is_some();
+        self.has_sent && !self.has_completed && (is_flow || is_redirected)
     }
-}
-
-/// Returns true if each request of a client overlaps a fault that can have influenced the client.
-/// Only the termination of the client's own peer explains a refused connection.
-fn is_always_under_fault(record: &RunRecord, client: &str) -> bool {
-    let effects = FaultEffects::new(record);
-    let (mut direct, mut all) = (effects.faults.clone(), effects.faults.clone());
-    direct.retain(|fault| fault.event.event.ends_processes());
-    if record.contacts.is_some() {
-        let contacts = record.contacts_of(&client.into(), 0);
-        direct.retain(|fault| contacts.clone().any(|contact| effects.spans(fault, contact)));
-        all.retain(|fault| effects.influences(fault, client));
-    }
-    requests::client_requests(record, client).all(|request| {
-        let is_refused = request.outcome == HttpResult::Failure(Failure::Refused);
-        let faults = if is_refused { &direct } else { &all };
-        faults.iter().any(|fault| fault.overlaps(request.sent_us, request.ended_us()))
-    })
-}
-
-/// Returns true if a check may require that requests fail without a response.
-fn requires_failed_requests(scenario: &Scenario) -> bool {
-    let mut expectations = scenario.phases.iter().flat_map(|phase| &phase.expect);
-    scenario.has_library_checks
-        || expectations.any(|expectation| match &expectation.quantity {
-            ExpectedQuantity::Success(share) => !share.holds(1.0),
-            ExpectedQuantity::Failed(count) => !count.holds(0.0),
-            ExpectedQuantity::StatusShare(status, share) => {
-                !status.starts_with(|c: char| c.is_ascii_digit()) && !share.holds(0.0)
-            }
-            ExpectedQuantity::Sequence(_) => true,
-            _ => false,
-        })
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use squall_host::Mutex;
-use squall_record::{Invariant, Name, RunRecord};
+use squall_record::{Invariant, Name};
 use squall_scenario::file::Scenario;
 use squall_scenario::file::client::PAGES_MAX;
 
@@ -48,10 +48,10 @@ pub(super) struct Session {
 
 impl ClientSessions {
     /// Returns the failed and inconclusive checks of the clients' flows.
-    pub(crate) fn results(&self, scenario: &Scenario, record: &RunRecord) -> Vec<Invariant> {
+    pub(crate) fn results(&self, scenario: &Scenario) -> Vec<Invariant> {
         let shared = self.0.lock();
         let results = scenario.clients.iter().filter_map(|client| {
-            Some(shared.tallies.get(client.name.value.as_str())?.results(scenario, client, record))
+            Some(shared.tallies.get(client.name.value.as_str())?.results(scenario, client))
         });
         results.flatten().collect()
     }

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use squall_check::verdict::Check;
 use squall_record::untrusted::{list_names, one_line};
 use squall_record::{Invariant, Name, Pods, RunRecord};
 use squall_scenario::file::{ExpectedQuantity, Scenario, ServingLayer};
 
 use super::matches_host;
-use crate::runner::run_check;
 
 const NAMES_MAX: usize = 5;
 
@@ -37,7 +37,7 @@ pub(crate) fn check(scenario: &Scenario, record: &RunRecord) -> Option<Invariant
             one_line(&list_names(names.into_iter(), NAMES_MAX), usize::MAX),
             expectation.quantity.key(),
         );
-        Some(run_check("names-are-known", None, detail))
+        Some(Check::NamesAreKnown.no_answer(detail))
     })
 }
 

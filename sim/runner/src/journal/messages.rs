@@ -9,11 +9,10 @@ use regex::Regex;
 use squall_container::hosts::HostId;
 use squall_host::command::WrittenFile;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
-use squall_record::{Event, Name, PropertyExample};
-use squall_scenario::file::property::NO_CRASH;
+use squall_record::{Event, Name, PropertyExample, RejectedSyscall};
 use tokio::sync::Notify;
 
-use super::{CallUse, EVENTS_MAX, Journal, RejectedCall, micros, push_distinct};
+use super::{Journal, micros, push_distinct};
 use crate::message::{self, Assertion, HelperRequest, Message};
 use crate::properties::PropertyTable;
 use crate::properties::test_log::TestLog;
@@ -39,6 +38,8 @@ pub(crate) struct Reports {
     pub(crate) is_setup_complete: bool,
     /// No fault may be active until this time since the start of the run.
     pub(crate) quiet_until: Duration,
+    /// Whether the quiet period has begun, in which a request for a step is expected to fail.
+    pub(crate) has_healed: bool,
     /// The requests that the runner has not taken yet, each with its host.
     requests: Vec<(String, HelperRequest)>,
     request_added: Arc<Notify>,
@@ -48,8 +49,6 @@ pub(crate) struct Reports {
     pub(crate) has_declarations: bool,
     /// A description of the first message that could not be used.
     pub(crate) first_invalid: Option<String>,
-    /// The last time at which a command ended or an assertion was evaluated in each container.
-    pub(crate) observed_us: BTreeMap<Name, u64>,
     /// The label of each command, by id minus one.
     command_labels: Vec<String>,
     log_searches: Vec<LogSearch>,
@@ -118,7 +117,6 @@ impl Reports {
         let state = self.properties.entry(&name, kind);
         state.location = state.location.take().or(location);
         if let Some(holds) = holds {
-            self.observed_us.insert(host.into(), at_us);
             let detail = match kind {
                 squall_record::PropertyKind::Reachable
                 | squall_record::PropertyKind::Unreachable => "reached".to_owned(),
@@ -151,8 +149,7 @@ impl Journal {
     }
 
     /// Records the start or exit of a process. It must be called in order with the output.
-    pub fn record_process(&self, at: Duration, host: HostId, name: &str, event: ProcessEvent) {
-        self.0.lock().children.record(micros(at), host, name, event);
+    pub fn record_process(&self, host: HostId, event: ProcessEvent) {
         let reports = &mut *self.reports();
         match &reports.recorder {
             Some(recorder) => recorder.record_process(host, event),
@@ -191,9 +188,6 @@ impl Journal {
         let note = |text: String| self.record_event(at, host, Event::Note(text));
         match Message::parse(json) {
             Ok(Message::Assertion(assertion)) => {
-                if assertion.holds == Some(false) {
-                    self.record_command_failure(at_us, command_id, &assertion.name);
-                }
                 self.reports().add_assertion(at_us, host, assertion)
             }
             Ok(Message::Operation(event)) => {
@@ -216,27 +210,16 @@ impl Journal {
             }
             Ok(Message::Request(request)) => self.add_request(host, request),
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
-            Ok(Message::InitAbort(disk_error)) => {
-                self.record_event(at, host, Event::InitAborted { disk_error });
-            }
-            Ok(Message::Crash { program, signal, age_us, disk_error }) => {
-                self.record_command_failure(at_us, command_id, NO_CRASH);
-                let event = Event::ProcessCrashed { program, signal, age_us, disk_error };
-                self.record_event(at, host, event);
+            Ok(Message::InitAbort) => self.record_event(at, host, Event::InitAborted),
+            Ok(Message::Crash { program, signal }) => {
+                self.record_event(at, host, Event::ProcessCrashed { program, signal });
             }
             Ok(Message::Unsupported(what)) => self.add_unsupported(host, &what),
             Ok(Message::RejectedCall { what, kind }) => {
                 let calls = &mut self.0.lock().rejected_calls;
-                let this_use = CallUse { at_us, command_id };
-                match calls.iter().position(|it| it.host.as_str() == host && it.what == what) {
-                    Some(index) if calls[index].uses.len() < EVENTS_MAX => {
-                        calls[index].uses.push(this_use);
-                    }
-                    None if calls.len() < REJECTED_CALLS_MAX => {
-                        let uses = vec![this_use];
-                        calls.push(RejectedCall { host: host.into(), what, kind, uses });
-                    }
-                    _ => {}
+                let call = RejectedSyscall { container: host.into(), what, kind };
+                if calls.len() < REJECTED_CALLS_MAX && !calls.contains(&call) {
+                    calls.push(call);
                 }
             }
             Ok(Message::Nondeterminism(what)) => {

@@ -4,7 +4,7 @@
 use roxmltree::{Document, Node};
 use squall_record::property::TEST_PREFIX;
 
-use crate::properties::symptom::error_message;
+use squall_check::symptom::error_message;
 
 /// Number of lines of a failure's text that are retained.
 const OUTPUT_LINES_MAX: usize = 30;

@@ -119,10 +119,6 @@ impl LinkSet {
         pairs
     }
 
-    pub(super) fn is_all_links(&self) -> bool {
-        self.from.is_none() && self.to.is_none()
-    }
-
     fn is_open(&self) -> bool {
         self.from.is_none() || self.to.is_none()
     }

@@ -7,6 +7,7 @@ mod setup;
 use std::future::Future;
 use std::time::Duration;
 
+use squall_check::symptom::{error_message, failed_test_message};
 use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
@@ -23,8 +24,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::{Runner, roles};
 use crate::journal::micros;
 use crate::junit::TestReport;
+use crate::message::is_message;
 use crate::platform::{CommandError, ContainerCommand};
-use crate::properties::symptom::{error_message, failed_test_message};
 
 /// Maximum number of parallel drivers that run at the same time.
 const DRIVERS_MAX: usize = 32;
@@ -67,7 +68,6 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A command that exited.
 struct Completed {
-    id: u32,
     container: Name,
     output: CommandOutput,
     report: TestReport,
@@ -153,7 +153,7 @@ impl<'a> CommandRunner<'a> {
             return;
         };
         let (name, kind) = (property.name.as_str(), property.kind);
-        let check = |completed: Completed| self.check(name, completed, Some(0), stdout.as_deref());
+        let check = |completed: Completed| self.check(completed, Some(0), stdout.as_deref());
         let record = |result| self.record(name, kind, result);
         let give_up = |reason: String| {
             self.runner.journal.reports().properties.entry(name, kind).mark_inconclusive(reason);
@@ -241,7 +241,7 @@ impl<'a> CommandRunner<'a> {
         let reason = match result {
             Ok(completed) => {
                 if let Some(name) = self.enabled_property(exec) {
-                    let result = self.check(&name, completed, exec.status, None);
+                    let result = self.check(completed, exec.status, None);
                     self.record(&name, PropertyKind::Command, result);
                 }
                 return;
@@ -309,15 +309,11 @@ impl<'a> CommandRunner<'a> {
                 match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}
                     result => {
-                        if !is_auxiliary {
-                            let observed_us = &mut journal.reports().observed_us;
-                            observed_us.insert(container.clone(), micros(platform.now()));
-                        }
                         let files = journal.reports().xml_files.remove(&id).unwrap_or_default();
                         let period_us = started_us..micros(platform.now());
                         return result.map(|output| {
                             let report = TestReport::read(&files, &output, period_us);
-                            Completed { id, container, output, report }
+                            Completed { container, output, report }
                         });
                     }
                 }
@@ -342,12 +338,11 @@ impl<'a> CommandRunner<'a> {
         Ok(completed)
     }
 
-    /// Compares a command's result with the result that `property` expects, and records a mismatch.
+    /// Compares a command's result with the expected one.
     /// Returns whether it matches, a description and the evidence.
     fn check(
         &self,
-        property: &str,
-        Completed { id, container, output, report }: Completed,
+        Completed { container, output, report }: Completed,
         status: Option<i32>,
         stdout: Option<&str>,
     ) -> (bool, String, Evidence) {
@@ -367,19 +362,15 @@ impl<'a> CommandRunner<'a> {
             .flat_map(|text| last_lines(text))
             .collect();
         let details = if lines.is_empty() { Default::default() } else { lines.join("\n").into() };
-        let message = failed_test_message(&output.stdout)
-            .or_else(|| failed_test_message(&output.stderr))
+        let failed_test =
+            |text: &str| failed_test_message(text.lines().filter(|it| !is_message(it)));
+        let message = failed_test(&output.stdout)
+            .or_else(|| failed_test(&output.stderr))
             .unwrap_or_else(|| error_message(&lines.join("\n")));
         let at_us = micros(self.runner.platform.now());
-        if !holds {
-            self.runner.journal.record_command_failure(at_us, id, property);
-        }
         // A command that need not succeed may have failed tests.
         let must_succeed = status == Some(0) && stdout.is_none();
         let report = if must_succeed { report } else { TestReport::default() };
-        for test in report.failed() {
-            self.runner.journal.record_command_failure(at_us, id, &test.name);
-        }
         let example = PropertyExample { at_us, container, details, exit_status };
         (holds, detail, Evidence { example, report, message })
     }
@@ -440,7 +431,7 @@ fn cannot_run(exec: &ExecStep, error: &CommandError) -> String {
 
 /// Returns the last lines of `text` that are neither blank nor messages, each cut to 500 bytes.
 fn last_lines(text: &str) -> Vec<&str> {
-    let is_text = |line: &&str| !line.trim().is_empty() && !crate::message::is_message(line);
+    let is_text = |line: &&str| !line.trim().is_empty() && !is_message(line);
     let lines = text.lines().rev().filter(is_text).take(LAST_LINES);
     let mut lines: Vec<&str> = lines.map(|line| &line[..line.floor_char_boundary(500)]).collect();
     lines.reverse();

@@ -115,7 +115,7 @@ impl<'a> FaultInjector<'a> {
             self.active.extend(target, &system.hosts(&target.name), &all_hosts, platform);
         }
         self.active.hosts_changed(&all_hosts, system, platform);
-        self.track_new_hosts();
+        self.active.all.iter().for_each(|fault| self.coverage.lock().update(fault));
     }
 
     /// Executes or undoes a timeline event.
@@ -169,7 +169,7 @@ impl<'a> FaultInjector<'a> {
                 format!("`{}`", ScenarioStep { at: Duration::ZERO, duration: None, ..step.clone() })
             }
         };
-        self.record_miss(&what, reason);
+        self.record_miss(&what, reason, step.when.as_ref().is_some_and(|it| it.is_optional));
     }
 
     fn act(&mut self, id: usize, act: &StepAction, undo: bool) -> Vec<RunningStep> {
@@ -262,7 +262,7 @@ impl<'a> FaultInjector<'a> {
 
     fn reset(&mut self, links: &Links) {
         let (what, record_id) = self.record_reset(links);
-        let hit = self.track_reset(&what, record_id, links);
+        let hit = self.track_reset(&what, record_id);
         let platform = &self.runner.platform;
         let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
         // One reset affects both directions of a connection.
@@ -282,7 +282,6 @@ impl<'a> FaultInjector<'a> {
         let record_id = self.start_condition(Condition::Fault(id));
         let description = format!("{what}{}", targets.suffix());
         let event = self.new_event(NETWORK, Event::Fault { fault: fault.clone(), description });
-        let ends = [&target_ends[..], &peers].concat();
         self.record_on(
             id,
             &targets,
@@ -298,7 +297,7 @@ impl<'a> FaultInjector<'a> {
         let fault = ActiveFault { id, record_id, what, fault, targets, packets_before: 0 };
         self.active.begin(fault, &*self.runner.platform);
         if let Some(fault) = self.active.all.last() {
-            self.track_fault(fault, ends);
+            self.track_fault(fault);
         }
     }
 
@@ -332,7 +331,7 @@ impl<'a> FaultInjector<'a> {
     }
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
-        self.coverage.lock().end(fault.id, &*self.runner.platform);
+        self.coverage.lock().end(|id| id == fault.id, &*self.runner.platform);
         let what = format!("{} over{}", fault.what, fault.targets.suffix());
         let timed = TimedEvent {
             ends: self.end_condition(&Condition::Fault(fault.id)),
@@ -545,7 +544,7 @@ impl<'a> FaultInjector<'a> {
         for fault in &ended {
             // Other parts of a combined netem fault may remain active.
             if !self.active.has(fault.id) {
-                self.coverage.lock().end(fault.id, &*self.runner.platform);
+                self.coverage.lock().end(|id| id == fault.id, &*self.runner.platform);
                 ends.extend(self.end_condition(&Condition::Fault(fault.id)));
             }
         }

@@ -1,5 +1,5 @@
-//! Checks the invariants of a scenario. Only history checkers see the final reads, and the healing
-//! that precedes them.
+//! Checks the invariants of a scenario. Only history checkers see what follows the scenario: healing,
+//! the quiet period and the final reads.
 
 use squall_check::{CheckedRun, check_run};
 use squall_record::{Event, Invariant, RequestRecord, RunRecord};
@@ -9,9 +9,6 @@ use crate::client;
 
 /// Returns the results of the invariants. `record` is unchanged afterwards.
 pub(super) fn check(scenario: &Scenario, record: &mut RunRecord) -> Vec<Invariant> {
-    // Coverage alone must not pass a run whose faults no check observed.
-    let omits_passes =
-        record.summary.faults_had_no_effect && !scenario.invariants.iter().any(|it| it.can_fail());
     let is_ignored = |request: &RequestRecord| client::is_ignored(&scenario.clients, request);
     let check_kind = |record: &RunRecord, checks_history: bool| {
         let mut selected = scenario.invariants.clone();
@@ -32,7 +29,7 @@ pub(super) fn check(scenario: &Scenario, record: &mut RunRecord) -> Vec<Invarian
         .invariants
         .iter()
         .filter_map(|one| if one.checks_history() { checkers.next() } else { others.next() });
-    results.filter(|it| !omits_passes || it.passed != Some(true)).collect()
+    results.collect()
 }
 
 /// Removes and returns the items that are later than `end_us`.

@@ -1,12 +1,11 @@
-//! Notes for the report that no expectation requested: containers that crashed, and failures
-//! without faults.
+//! Notes for the report that no expectation requested: failures without faults.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use squall_record::{Event, Invariant, Name, RunRecord, THE_SYSTEM_STARTS};
+use squall_check::verdict::Check;
+use squall_record::{Invariant, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
 
-use super::run_check;
 use crate::diagnosis;
 use crate::evidence::{Evidence, FailedRequest};
 use crate::examples::ResponseExamples;
@@ -57,34 +56,6 @@ pub(super) fn failure_without_faults(
     Some(format!("{note}\n{}", evidence.of_request(&request)))
 }
 
-/// Returns a note for each container that exited with an unexpected status and was not restarted.
-pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {
-    let mut last: BTreeMap<&Name, i32> = BTreeMap::new();
-    for timed in &record.events {
-        match timed.event {
-            Event::ContainerExited(status) => {
-                last.insert(&timed.host, status);
-            }
-            Event::ContainerStarted => {
-                last.remove(&timed.host);
-            }
-            _ => {}
-        }
-    }
-    let failed = last.into_iter().filter(|(_, status)| !EXPECTED_STATUSES.contains(status));
-    let texts = failed.map(|(name, status)| {
-        let mut lines = record.log.output().rev();
-        let output = lines.find(|line| line.host == *name && !line.text.trim().is_empty());
-        let output =
-            output.map_or(String::new(), |line| format!("; last output: {}", line.text.trim()));
-        format!("{name} exited with status {status} and was not running at the end{output}")
-    });
-    texts.collect()
-}
-
-/// Exit codes for success, SIGKILL and SIGTERM.
-pub(super) const EXPECTED_STATUSES: [i32; 3] = [0, 137, 143];
-
 /// Returns a run error for each client whose `value` matched none of its successful responses.
 pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<Invariant> {
     let readers = scenario.clients.iter().filter(|client| client.value.is_some());
@@ -95,21 +66,7 @@ pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<I
         let count = requests.clone().count();
         let is_unread = count > 0 && requests.clone().all(|one| one.value.is_none());
         let detail = format!("`value` matches none of the {count} successful responses to {name}");
-        is_unread.then(|| run_check("values-are-read", None, detail))
+        is_unread.then(|| Check::ValuesAreRead.no_answer(detail))
     });
     unread.collect()
-}
-
-/// Returns the cause if a generated scenario has no workload, and therefore no checks.
-pub(super) fn missing_workload(scenario: &Scenario, record: &RunRecord) -> Option<Invariant> {
-    let has_workload = !scenario.clients.is_empty() || scenario.provides_sdk();
-    let summary = &record.summary;
-    let has_checks = scenario.has_library_checks
-        || !summary.invariants.is_empty()
-        || !summary.unmet.is_empty()
-        || summary.phases.iter().any(|phase| !phase.expectations.is_empty());
-    let detail = "no service publishes a port for HTTP; add `ports` to one, or run your tests \
-                  with `--test 'SERVICE: COMMAND'`";
-    (scenario.is_generated() && !has_workload && !has_checks)
-        .then(|| run_check("requests-are-sent", None, detail.to_owned()))
 }

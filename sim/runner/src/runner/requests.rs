@@ -74,6 +74,8 @@ pub(super) async fn serve(runner: &Runner, queue: ActionQueue) -> Infallible {
 async fn handle(runner: &Runner, queue: &ActionQueue, host: String, request: HelperRequest) {
     let Runner { journal, platform, .. } = runner;
     let result = match &request.args[..] {
+        // A control has no faults, and its stopped services must not be started.
+        _ if runner.scenario.control.is_some() => Ok(()),
         [command, step] if command == "step" => perform_step(runner, queue, &host, step).await,
         [seconds] => stop_faults(runner, queue, &host, seconds).await,
         _ => Err(RequestError::Invalid(USAGE.to_owned())),
@@ -82,6 +84,7 @@ async fn handle(runner: &Runner, queue: &ActionQueue, host: String, request: Hel
     // target the shrinker has removed.
     if let Err(RequestError::Invalid(why) | RequestError::NotPerformed(why)) = &result
         && request.is_step()
+        && !journal.reports().has_healed
     {
         journal.add_unsupported(&host, &format!("cannot perform a requested step: {why}"));
     }

@@ -7,16 +7,18 @@ mod branch;
 mod ending;
 mod failpoints;
 mod final_reads;
-mod recovery;
+mod quiet_period;
 mod requested;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
+use std::ops::Range;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
 use squall_record::{Event, Expectation, Invariant};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
@@ -27,20 +29,15 @@ use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
 use super::requests::{ActionWaiter, QueuedAction};
 use super::workload::{Stage, Workload};
-use super::{Runner, WORKLOAD_TIMEOUT, run_check};
+use super::{Runner, WORKLOAD_TIMEOUT};
 use crate::client;
 use crate::recorder::Recorder;
-use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, StepAction};
+use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 
 /// How long a step such as `stop` may continue after the scenario ends, or after its request.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// If a step completes more than this long after the scenario ends, the run is considered not to
-/// have observed its effect.
-const UNOBSERVED_MAX: Duration = Duration::from_secs(1);
-const EVERY_STEP_IS_SEEN: &str = "every-step-is-seen";
 
 /// Interval for polling the actions that programs have requested. The timers are part of the trace.
 const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -54,10 +51,16 @@ pub(super) struct PhaseBounds {
     pub(super) rollout: Option<Expectation>,
 }
 
+pub(super) struct ScenarioEnd {
+    pub(super) run_errors: Vec<Invariant>,
+    /// The time by which the workloads must exit.
+    pub(super) workload_deadline: Instant,
+    /// See [`squall_record::RunRecord::quiet_period_us`].
+    pub(super) quiet_period_us: Option<Range<u64>>,
+}
+
 struct StepInProgress {
     what: String,
-    /// The step's start time, relative to the start of the scenario.
-    from: Duration,
     waiter: Option<ActionWaiter>,
 }
 
@@ -72,6 +75,8 @@ pub(super) struct ScenarioRun<'a> {
     undo_signals: BTreeMap<usize, oneshot::Sender<Option<ActionWaiter>>>,
     /// The hosts of the scenario's clients.
     clients: &'a [HostId],
+    /// False once a client has not exited in time. Clients cannot be started again then.
+    are_clients_idle: bool,
     pub(super) sessions: client::ClientSessions,
     /// The futures of the steps in progress, each with its key in `in_progress`.
     step_futures: FuturesUnordered<BoxFuture<'static, (u32, Result<(), String>)>>,
@@ -110,6 +115,7 @@ impl<'a> ScenarioRun<'a> {
             command_futures: FuturesUnordered::new(),
             undo_signals: BTreeMap::new(),
             clients,
+            are_clients_idle: true,
             sessions: client::ClientSessions::default(),
             step_futures: FuturesUnordered::new(),
             in_progress: BTreeMap::new(),
@@ -126,15 +132,14 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
-    /// Runs the whole scenario, sends the bounds of each phase to `bounds_sender` in order, and
-    /// returns the run errors and the time by which `workloads` must exit.
+    /// Runs the whole scenario, and sends the bounds of each phase to `bounds_sender` in order.
     pub(super) async fn run(
         mut self,
         timeline: &Timeline,
         workloads: &[HostId],
         generated: Option<&'a Workload<'a>>,
         bounds_sender: UnboundedSender<PhaseBounds>,
-    ) -> (Vec<Invariant>, Instant) {
+    ) -> ScenarioEnd {
         let events = timeline.parts.iter().flat_map(|part| &part.events);
         self.last_id = events.map(|event| event.id).max().unwrap_or_default();
         for property in &self.runner.scenario.properties {
@@ -152,30 +157,32 @@ impl<'a> ScenarioRun<'a> {
         drop(bounds_sender);
         generated.inspect(|generated| generated.enter(Stage::Stopped));
         self.branch = branch::BranchState::default();
-        self.finish_failpoints();
-        let scenario_end = self.now();
+        self.cancel_failpoints();
         self.prepare_ending().await;
         self.undo_signals.clear();
         let mut commands = std::mem::take(&mut self.command_futures);
         let steps = async {
-            self.finish_steps(scenario_end).await;
+            self.finish_steps().await;
             generated.inspect(|generated| generated.enter(Stage::Healed));
         };
         futures::join!(steps, async { while commands.next().await.is_some() {} });
         let deadline = Instant::now() + WORKLOAD_TIMEOUT;
-        let can_read = self.prepare_final_reads(timeline, workloads, deadline).await;
+        let has_final_reads =
+            self.runner.scenario.invariants.iter().any(|it| it.final_reads().is_some());
+        if has_final_reads {
+            self.wait_for_workloads(workloads, deadline).await;
+            self.end_and_heal(timeline).await;
+        }
         if let Some(generated) = generated {
             self.finish_generated(generated).await;
         }
         self.run_ending().await;
-        if can_read {
+        self.wait_for_workloads(workloads, deadline).await;
+        let quiet_period_us = self.run_quiet_period(timeline).await;
+        if has_final_reads && self.are_clients_idle {
             self.run_final_reads().await;
         }
-        if self.runner.scenario.default_properties.services_recover {
-            self.wait_for_workloads(workloads, deadline).await;
-            self.wait_for_services().await;
-        }
-        (self.run_errors, deadline)
+        ScenarioEnd { run_errors: self.run_errors, workload_deadline: deadline, quiet_period_us }
     }
 
     /// Waits until `deadline` for `workloads` to exit. The runner reports those that do not.
@@ -185,21 +192,9 @@ impl<'a> ScenarioRun<'a> {
     }
 
     /// Waits for the steps that are still in progress after the last phase.
-    async fn finish_steps(&mut self, scenario_end: Duration) {
-        self.run_errors.extend(unfinished_rollouts(self.runner).await);
+    async fn finish_steps(&mut self) {
         let end = Instant::now() + STEP_TIMEOUT;
         while let Ok(Some(done)) = timeout_at(end, self.step_futures.next()).await {
-            let late = self.now() - scenario_end;
-            let step = &self.in_progress[&done.0];
-            // Faults that are healed by the end of the scenario need not be observed.
-            if late > UNOBSERVED_MAX && step.from < scenario_end && !self.clients.is_empty() {
-                let detail = format!(
-                    "{}: finished {} after the scenario ended, so no request observed its effect; make the last phase longer",
-                    step.what,
-                    duration(late)
-                );
-                self.run_errors.push(run_check(EVERY_STEP_IS_SEEN, None, detail));
-            }
             self.done(done);
         }
         for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
@@ -213,7 +208,7 @@ impl<'a> ScenarioRun<'a> {
         for (what, done) in all {
             self.steps_started += 1;
             let number = self.steps_started;
-            let step = StepInProgress { what, from: self.now(), waiter: self.waiter.clone() };
+            let step = StepInProgress { what, waiter: self.waiter.clone() };
             self.in_progress.insert(number, step);
             self.step_futures.push(Box::pin(async move { (number, done.await) }));
         }
@@ -231,7 +226,7 @@ impl<'a> ScenarioRun<'a> {
     fn fail_step(&mut self, what: &str, why: &str) {
         let note = Event::Note(format!("{what} failed: {why}"));
         self.runner.journal.record_event(self.runner.platform.now(), "scenario", note);
-        self.run_errors.push(run_check("every-step-is-done", None, format!("{what}: {why}")));
+        self.run_errors.push(Check::EveryStepIsDone.no_answer(format!("{what}: {why}")));
     }
 
     async fn part(
@@ -267,11 +262,15 @@ impl<'a> ScenarioRun<'a> {
             send_bounds(part.phases.start, from, to, rollout);
         }
         if !have_exited {
-            let detail = "a client did not finish its part of the scenario".to_owned();
-            self.run_errors.push(run_check("clients-end", None, detail));
+            self.report_running_client();
         }
         self.finish_part(to);
         self.disarm_all();
+    }
+
+    fn report_running_client(&mut self) {
+        let detail = "a client did not finish its part of the scenario".to_owned();
+        self.run_errors.push(Check::ClientsEnd.no_answer(detail));
     }
 
     /// Starts the clients that send requests in this timeline segment, and returns their hosts.
@@ -335,8 +334,8 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
-    /// Returns true during a quiet period that a program requested.
-    fn is_quiet(&self) -> bool {
+    /// Returns true while a program has requested that there be no faults.
+    fn are_faults_stopped(&self) -> bool {
         self.runner.journal.reports().quiet_until > self.runner.platform.now()
     }
 
@@ -347,7 +346,8 @@ impl<'a> ScenarioRun<'a> {
         };
         self.release_stalls();
         let is_requested = self.requested_ids.contains(&event.id);
-        if !event.undo && event.step.action.is_fault() && self.is_quiet() && !is_requested {
+        if !event.undo && event.step.action.is_fault() && self.are_faults_stopped() && !is_requested
+        {
             self.pending.retain(|other| other.id != event.id);
             return self
                 .faults
@@ -440,25 +440,6 @@ impl<'a> ScenarioRun<'a> {
     fn now(&self) -> Duration {
         self.recorder.scenario_start().elapsed()
     }
-}
-
-/// Returns a run error for each rollout that the scenario started and that has not finished.
-async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
-    let targets = runner.scenario.steps().flat_map(|step| match &step.action {
-        StepAction::Fault(Fault::Kubectl(verb), targets) if verb.is_rollout() => targets.names(),
-        _ => Vec::new(),
-    });
-    let targets: BTreeSet<String> = targets.map(|name| name.value).collect();
-    let mut found = Vec::new();
-    for target in targets {
-        let done = timeout(UNOBSERVED_MAX, runner.system.wait_for_rollout(&target)).await;
-        if !matches!(done, Ok(Ok(()))) {
-            let detail =
-                format!("the rollout of {target} had not finished when the scenario ended");
-            found.push(run_check(EVERY_STEP_IS_SEEN, None, detail));
-        }
-    }
-    found
 }
 
 /// Waits for the end of a timeline segment. Returns the result of the awaited rollout, if any, and

@@ -1,8 +1,10 @@
 //! Tests the runner against a fake platform, on tokio's paused clock.
 
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use squall_check::verdict;
 use squall_fault::link::PacketLoss;
 use squall_host::{Host, Program, ProgramInfo, Shutdown};
 use squall_record::{Cause, Event, Name, PhaseView, RunRecord, Verdict};
@@ -36,6 +38,7 @@ impl ProgressListener for ProgressLog {
 const HEAD: &str = "
 scenario: fake
 system: {compose: c.yml}
+recovery: false
 clients:
   - name: load
     get: http://localhost:8080/data
@@ -78,6 +81,7 @@ async fn run_with(
         records_exchanges: false,
         branch: None,
     };
+    let rules = runner.scenario.rules();
     // Run the scenario as a separate task, as the engine does.
     let actual = tokio::spawn(runner.run()).await.unwrap();
     let measured = RunMeasurements {
@@ -85,7 +89,10 @@ async fn run_with(
         virtual_time: fake.start.elapsed(),
         ..RunMeasurements::default()
     };
-    actual.into_record(measured, &journal)
+    let mut record = actual.into_record(measured, &journal);
+    // Without faults, the fake system has no errors.
+    let Ok(()) = verdict::apply(&rules, &mut record, |_| Ok::<_, Infallible>(Default::default()));
+    record
 }
 
 #[tokio::test(start_paused = true)]
@@ -184,7 +191,11 @@ phases:
         counted.extend(requests.iter().map(|(index, _)| *index));
     }
     counted.sort_unstable();
-    assert_eq!(counted, Vec::from_iter(0..record.requests.len()), "each request counts once");
+    assert_eq!(
+        counted,
+        Vec::from_iter(0..record.counted_requests().count()),
+        "each request counts once"
+    );
     record
 }
 
@@ -289,8 +300,7 @@ phases:
     assert_eq!(record.summary.phases[0].requests, 95);
     let faults = record.events.iter().filter(|event| event.is_fault()).count();
     assert_eq!(faults, 5);
-    // Without expectations, the run is inconclusive.
-    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+    assert_eq!(record.summary.verdict, Verdict::Passed);
 }
 
 #[tokio::test(start_paused = true)]
@@ -361,7 +371,7 @@ async fn unresolvable_name_is_a_failed_request() {
         "{head}\nphases: [{{phase: one, for: 1s, expect: {{status: {{no such name: 100%}}}}}}]\n"
     );
     let record = run_scenario(&Fake::new(), &text).await;
-    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary.phases);
+    assert_eq!(record.summary.phases[0].expectations[0].passed, Some(true));
 }
 
 /// Runs `steps` for ten seconds at 0.5 requests per second and returns the record.
@@ -1142,6 +1152,7 @@ clients:
       - post: {url: 'http://localhost:8080/', operation: {f: add, value: 1}}
       - get: {url: 'http://localhost:8080/', operation: {f: read, value: {matches: '(10)'}}}
 phases: [{phase: p, for: 5s, steps: [{at: 1s, kill: a}]}]
+recovery: false
 invariants: [{counter: {from: 9}}]
 ";
     let record = run_scenario(&Fake::new(), text).await;

@@ -55,6 +55,17 @@ impl<'a> ClientPaces<'a> {
     }
 }
 
+/// Returns the request rate or think time of each client at the end of the last phase, or `None` if
+/// its load is off.
+pub fn final_paces(scenario: &Scenario) -> Vec<Option<RequestPace>> {
+    let mut paces = ClientPaces::new(&scenario.clients);
+    for phase in &scenario.phases {
+        paces.enter(phase);
+        paces.leave(phase);
+    }
+    paces.now
+}
+
 /// Maps each client that is still off in `phase` to the name of the earlier phase that turned it
 /// off.
 pub fn off_since(scenario: &Scenario, phase: usize) -> BTreeMap<String, String> {

@@ -1,26 +1,15 @@
-//! `properties` and `default_properties`: named checks on logs, commands and container exits.
+//! `properties` and `default_properties`: named checks on logs, commands and crashes.
 
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_record::PropertyKind;
-use squall_yaml::{Either, FileProblems, InvalidValue, MergedFields};
+use squall_yaml::{FileProblems, InvalidValue, MergedFields};
 
 use super::values::{CommandLine, NonEmptyList, RawNames, all, non_default};
 use super::{ExecStep, Located};
 use crate::units::Time;
-
-/// Name of the default property that containers exit only because of a fault.
-pub const NO_UNEXPECTED_EXIT: &str = "no-unexpected-exit";
-/// Name of the default property that no process dies of a signal such as SIGSEGV.
-pub const NO_CRASH: &str = "no-crash";
-/// Name of the default property that no process exceeds its memory limit.
-pub const NO_OOM_KILL: &str = "no-oom-kill";
-/// Name of the default property that services are up again after all faults are healed.
-pub const SERVICES_RECOVER: &str = "services-recover";
-/// Name of the default property that every node serves a generated workload after healing.
-pub const NODES_SERVE: &str = "nodes-serve";
 
 /// The time limit of a command that is evaluated once.
 pub const PROPERTY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -69,17 +58,11 @@ pub enum PropertySchedule {
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct DefaultProperties {
-    /// No container exits with a non-zero status, unless it was stopped, or it is restarted and a
-    /// fault or the startup of a dependency explains the exit. Default: true.
-    no_unexpected_exit: Either<bool, ExitSettings>,
-    /// No process dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE or SIGTRAP, unless a fault damaged its
-    /// data, or it aborts after disk errors. Default: true.
+    /// No process dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE or SIGTRAP, unless a fault gave its
+    /// container disk errors or damaged its files. Default: true.
     pub no_crash: bool,
     /// No process is killed for exceeding its memory limit. Default: true.
     pub no_oom_kill: bool,
-    /// After all faults are healed, every service that was up before them is up again within
-    /// `system.startup_timeout`, and stays up. Default: true.
-    pub services_recover: bool,
     /// With a generated workload, every node serves a read and some node accepts a write within
     /// `system.startup_timeout` after all faults are healed, and an embedded store does not hang.
     /// Default: true.
@@ -88,41 +71,10 @@ pub struct DefaultProperties {
     pub commands_succeed: bool,
 }
 
-impl DefaultProperties {
-    /// Returns true if `no-unexpected-exit` is enabled.
-    pub fn no_unexpected_exit(&self) -> bool {
-        self.no_unexpected_exit != Either::Left(false)
-    }
-
-    /// Returns the patterns of the containers that must not exit, even if they are restarted.
-    pub fn strict_exits(&self) -> &[Located<String>] {
-        match &self.no_unexpected_exit {
-            Either::Left(_) => &[],
-            Either::Right(settings) => &settings.strict.0,
-        }
-    }
-}
-
 impl Default for DefaultProperties {
     fn default() -> Self {
-        let no_unexpected_exit = Either::Left(true);
-        Self {
-            no_unexpected_exit,
-            no_crash: true,
-            no_oom_kill: true,
-            services_recover: true,
-            nodes_serve: true,
-            commands_succeed: true,
-        }
+        Self { no_crash: true, no_oom_kill: true, nodes_serve: true, commands_succeed: true }
     }
-}
-
-/// The settings of `no-unexpected-exit`.
-#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
-struct ExitSettings {
-    /// The services or containers that may exit only when a step stops them. Any other exit fails,
-    /// even with status 0 or a restart, as does a kill by a liveness probe. Names may contain `*`.
-    strict: RawNames,
 }
 
 pub(super) type RawProperty = MergedFields<RawCondition, RawPropertyName>;
@@ -327,16 +279,6 @@ mod tests {
             assert!(text.contains(part), "{part} is missing from {text}");
         }
         assert_eq!(write(&Scenario::read("x.yaml".into(), &text).unwrap(), ""), text);
-    }
-
-    #[test]
-    fn settings_of_default_properties_survive_serialization() {
-        let text = "scenario: x\nsystem: {compose: c.yaml}\nphases: [{phase: p, for: 1s}]\n\
-                    default_properties: {no-unexpected-exit: {strict: 'api*'}}";
-        let text = write(&Scenario::read("x.yaml".into(), text).unwrap(), "");
-        let settings = Scenario::read("x.yaml".into(), &text).unwrap().default_properties;
-        assert!(settings.no_unexpected_exit());
-        assert_eq!(settings.strict_exits()[0].value, "api*");
     }
 
     #[test]

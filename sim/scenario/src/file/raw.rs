@@ -24,8 +24,8 @@ use super::test_template::{AntithesisSettings, RawTestCommand};
 use super::values::{changes, is_default, non_default};
 use super::workload::{BALANCES, Function, Generator};
 use super::{
-    CpuSettings, GeneratedWorkload, SavedFinding, Scenario, StepAction, ToleranceSettings, program,
-    role, system,
+    CpuSettings, ExitRule, GeneratedWorkload, Recovery, SavedFinding, Scenario, StepAction,
+    ToleranceSettings, program, role, system,
 };
 
 /// A scenario: a system under test, its clients, and the faults to inject in each phase.
@@ -45,8 +45,9 @@ pub(super) struct RawScenario {
     allow_failure: Option<Located<KnownFailure>>,
     /// The failure that this file reproduces. `squall shrink` writes this key. Default: none.
     finding: Option<SavedFinding>,
-    /// Allows the run to pass if faults have no effect, a target is not running, or a failpoint
-    /// never fires. `--explore` sets this. Default: `false`, so such a run is inconclusive.
+    /// Allows the run to pass if a step matches nothing, such as a target that is not running or a
+    /// failpoint that never fires. `--explore` sets this. Default: `false`, so such a run is
+    /// inconclusive.
     #[serde(default, skip_serializing_if = "is_default")]
     allow_ineffective_faults: bool,
     /// The system under test.
@@ -104,6 +105,18 @@ pub(super) struct RawScenario {
     /// Configures or turns off the properties that every run checks. Default: all are on.
     #[serde(serialize_with = "changes")]
     default_properties: Option<Located<DefaultProperties>>,
+    /// The quiet period that must follow healing, or `false` for none. Default: 30s that begin within
+    /// 120s.
+    recovery: Option<Located<Either<bool, Recovery>>>,
+    /// Whether services or containers are meant to exit: `{SERVICE: never}` or `{SERVICE: allowed}`.
+    /// Names may contain `*`. Default: an exit with an error fails the run if it also occurs without
+    /// faults, or prevents recovery.
+    #[serde(default, skip_serializing_if = "is_default")]
+    exits: OrderedMap<Located<String>, ExitRule>,
+    /// The services without which the checks must not pass, or the run is inconclusive. `[]` turns
+    /// this off. Default: if the scenario has commands but no clients or invariants, the services in
+    /// which no command runs; otherwise none.
+    negative_control: Option<SingleOrMany<Located<String>>>,
 }
 
 /// The expected result of a run.
@@ -236,6 +249,10 @@ pub(super) fn read(
         invariants,
         properties: property::read_all(form.properties, problems),
         default_properties: form.default_properties.unwrap_or_default().value,
+        recovery: form.recovery.map_or(Some(Recovery::default()), |it| recovery(it, problems)),
+        exits: form.exits.0,
+        negative_control: form.negative_control.map(|services| services.0),
+        control: None,
         commands: form.commands.into_iter().map(Into::into).collect(),
         antithesis: form.antithesis,
         file,
@@ -246,6 +263,20 @@ pub(super) fn read(
         }
     }
     Some(scenario)
+}
+
+fn recovery(raw: Located<Either<bool, Recovery>>, problems: &mut FileProblems) -> Option<Recovery> {
+    let recovery = match raw.value {
+        Either::Left(is_enabled) => is_enabled.then(Recovery::default)?,
+        Either::Right(recovery) => recovery,
+    };
+    if recovery.quiet.0 < Duration::from_secs(1)
+        || recovery.duration_max() > Duration::from_hours(24)
+    {
+        let message = "`recovery.quiet` must be at least 1s, and with `within` at most 24h";
+        problems.add_with_help(raw.line, message, "`recovery: false` turns the check off");
+    }
+    Some(recovery)
 }
 
 /// Binds each invariant to the scenario's clients and phases, and reports references to clients or
@@ -319,6 +350,11 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         commands: scenario.commands.iter().cloned().map(Into::into).collect(),
         antithesis: scenario.antithesis.clone(),
         properties: scenario.properties.iter().map(property::to_raw).collect(),
+        recovery: non_default(Some(Recovery::default()), scenario.recovery, |recovery| {
+            recovery.map_or(Either::Left(false), Either::Right).into()
+        }),
+        exits: OrderedMap(scenario.exits.clone()),
+        negative_control: scenario.negative_control.clone().map(SingleOrMany),
         default_properties: non_default(
             Default::default(),
             scenario.default_properties.clone(),

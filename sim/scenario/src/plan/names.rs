@@ -6,15 +6,13 @@ mod failpoint;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use squall_check::verdict::{CHECKS, CheckEffect};
 use squall_container::limits::REPLICAS_MAX;
 use squall_host::{Diagnostics, pattern};
 use squall_record::property::TEST_PREFIX;
-use squall_record::{FailedCheck, Implementation, Signature, THE_SYSTEM_STARTS};
+use squall_record::{FailedCheck, Implementation, Signature};
 
 use crate::file::explore::ExploreFault;
-use crate::file::property::{
-    NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, NODES_SERVE, SERVICES_RECOVER,
-};
 use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
     ExploreBudget, GeneratedWorkload, HttpUrl, Links, Located, PhaseLength, Scenario,
@@ -91,8 +89,10 @@ pub(super) fn check(
             }
         }
     }
-    let strict = scenario.default_properties.strict_exits().iter();
-    strict.filter(|name| !outline.is_target(name)).for_each(|pattern| lookup.pattern(pattern));
+    let exits = scenario.exits.iter().map(|(name, _)| name);
+    exits.filter(|name| !outline.is_target(name)).for_each(|pattern| lookup.pattern(pattern));
+    let stopped = scenario.negative_control.iter().flatten();
+    stopped.filter(|name| outline.unit(name).is_none()).for_each(|name| lookup.unknown(name));
     for phase in &scenario.phases {
         if let Some(exec) = phase.length.workload() {
             lookup.command(&exec.target, &exec.command);
@@ -374,14 +374,8 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
         return; // the names of assertions are known only at run time
     }
     let names = scenario.invariants.iter().map(|invariant| -> &str { invariant.name() });
-    let names = names.chain([
-        THE_SYSTEM_STARTS,
-        NO_UNEXPECTED_EXIT,
-        NO_CRASH,
-        NO_OOM_KILL,
-        SERVICES_RECOVER,
-        NODES_SERVE,
-    ]);
+    let builtin = CHECKS.iter().filter(|row| matches!(row.effect, CheckEffect::Fails { .. }));
+    let names = names.chain(builtin.map(|row| row.name));
     let names = names.chain(scenario.properties.iter().map(|property| property.name.as_str()));
     let commands = scenario.exec_commands().filter_map(ExecStep::property_name);
     // A record has the masked name, unless the scenario lists the original.

@@ -337,14 +337,6 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
         ),
         (
             with(
-                "phases:\n  - {phase: p, for: 1s}\ndefault_properties: {no-unexpected-exit: {strict: []}}\n",
-            ),
-            &[
-                "8: default_properties.no-unexpected-exit.strict: the list is empty / write at least one",
-            ],
-        ),
-        (
-            with(
                 "phases:\n  - {phase: p, for: 1s, steps: [{exec: {target: a, command: []}}, {exec: {command: [x], target: a, status: ok}}]}\n",
             ),
             &[

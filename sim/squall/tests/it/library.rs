@@ -173,15 +173,6 @@ fn service_panic_fails_the_run_and_reports_its_seed() {
 }
 
 #[test]
-fn test_without_expectations_is_inconclusive() {
-    let text = fails(&hello());
-    assert_contains(
-        &text,
-        &["hello, seed 0\n", "\ninconclusive: hello", "  help: add expectations with"],
-    );
-}
-
-#[test]
 fn workload_that_never_finishes_fails() {
     let mut test = hello();
     test.workload("endless", async |_: Host| std::future::pending::<()>().await);

@@ -132,11 +132,6 @@ fn failing_property_test_prints_the_shrunk_faults_and_a_replay_command() {
     test.service("db", sleep);
     test.fault(kill("api").lasting(squall::millis(50)));
     test.check("the api lives", |_| ());
-    let Err(squall::Failure::Seed(failed)) = test.seeds(5).try_run() else {
-        panic!("no failed seed")
-    };
-    let verdict = failed.cause.unwrap().summary.verdict;
-    assert_eq!(verdict, squall::record::Verdict::Inconclusive, "the written fault has no effect");
-    let record = test.allow_ineffective_faults().try_run().unwrap_or_else(|it| panic!("{it}"));
+    let record = test.seeds(5).try_run().unwrap_or_else(|it| panic!("{it}"));
     assert_eq!(record.summary.trace_hash, trace(&text));
 }

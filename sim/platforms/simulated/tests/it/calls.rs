@@ -184,6 +184,6 @@ fn inventory_has_each_call_and_does_not_change_the_run() {
 fn armed_failpoint_does_not_change_the_calls() {
     let armed = run("calls-armed", COMPOSE, "before: request, nth: 2", "kill: self");
     assert_eq!(armed.log, simulate(&plan("calls-armed", COMPOSE, ""), 1).log);
-    let check = armed.summary.invariants.iter().find(|check| check.name == "failpoints-fire");
+    let check = armed.summary.invariants.iter().find(|check| check.name == "every-step-is-done");
     assert!(check.unwrap().detail.ends_with("the count was 1"));
 }

@@ -118,23 +118,17 @@ fn stall_blocks_only_the_calling_thread() {
 fn failpoint_that_never_fires_makes_the_run_inconclusive() {
     let record = run("{when: {after: sync, nth: 9, in: db}, kill: db}");
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
-    let check = record.summary.invariants.iter().find(|check| check.name == "failpoints-fire");
+    let check = record.summary.invariants.iter().find(|check| check.name == "every-step-is-done");
     assert!(check.unwrap().detail.ends_with("`nth` is 9, but the count was 3"));
     assert_eq!(record.summary.phases[0].ineffective_faults.len(), 1);
 }
 
 #[test]
-#[needs(GUESTS)]
-fn step_that_outlasts_the_scenario_makes_the_run_inconclusive() {
-    for (step, reason) in [
-        ("{when: {log: wrote 3, in: db, stall: 3s}, kill: db}", "its stall was cut short"),
-        ("{when: {log: wrote 3, in: db}, kill: db, for: 3s}", "lengthen the last phase"),
-    ] {
-        let record = run(step);
-        assert_eq!(record.summary.verdict, Verdict::Inconclusive);
-        let check = record.summary.invariants.iter().find(|check| check.name == "failpoints-fire");
-        assert!(check.unwrap().detail.ends_with(reason), "{check:?}");
-    }
+fn stall_that_outlasts_the_scenario_makes_the_run_inconclusive() {
+    let record = run("{when: {log: wrote 3, in: db, stall: 3s}, kill: db}");
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+    let check = record.summary.invariants.iter().find(|check| check.name == "every-step-is-done");
+    assert!(check.unwrap().detail.ends_with("its stall was cut short"), "{check:?}");
 }
 
 #[test]

@@ -300,13 +300,14 @@ fn client_that_completes_no_iteration_is_inconclusive() {
     ] {
         let summary = run_client("incomplete", keys).summary;
         assert_eq!(summary.verdict, Verdict::Inconclusive, "{keys}");
-        let detail = &summary.invariants.last().unwrap().detail;
-        assert!(detail.contains(reason), "{keys}: {detail}");
+        let check = summary.invariants.iter().find(|it| it.name == "flows-complete");
+        assert!(check.unwrap().detail.contains(reason), "{keys}: {check:?}");
     }
     for keys in
         ["flow: [post: /status/404]", "flow: [post: {url: /status/404, expect: {status: 404}}]"]
     {
-        assert_eq!(run_client("incomplete", keys).summary.verdict, Verdict::Passed, "{keys}");
+        let summary = run_client("incomplete", &format!("{keys}, ignore_status: [404]")).summary;
+        assert_eq!(summary.verdict, Verdict::Passed, "{keys}");
     }
 }
 
@@ -340,7 +341,7 @@ fn other_success_status_after_a_retried_write_is_not_a_violation() {
 clients: [{name: c, post: 'http://localhost:8080/status/200', expect: {status: 201}, think_time: 1m, retries: 1, timeout: 2s}]
 phases: [{phase: p, for: 5s, steps: [{http: {target: shop, port: 80, side: response, delay: 10s}, for: 1s}]}]";
     let record = run("repeated", "", scenario);
-    let outcomes = Vec::from_iter(record.requests.iter().map(|one| one.outcome));
+    let outcomes = Vec::from_iter(record.counted_requests().map(|one| one.outcome));
     assert_eq!(outcomes, [HttpResult::Failure(Failure::Timeout), UNEXPECTED]);
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
 }

@@ -298,8 +298,10 @@ phases:
         let record = simulate(&valid_plan("kube-empty", &scenario, &files, &[("web", load)]), 1);
         let phase = &record.summary.phases[1];
         let reasons = Vec::from_iter(phase.ineffective_faults.iter().map(|it| it.why.as_str()));
-        assert_eq!(reasons, ["the fault affected no container"], "{step}");
-        assert_eq!(phase.expectations[0].passed, None, "{step}");
+        let is_reset = step.starts_with("reset");
+        let reason =
+            if is_reset { "no connection was open" } else { "the fault affected no container" };
+        assert_eq!(reasons, [reason], "{step}");
         assert_eq!(record.summary.phases[2].ineffective_faults, [], "{step}");
         assert_eq!(record.summary.verdict, Verdict::Inconclusive, "{step}");
     }

@@ -110,23 +110,12 @@ fn load_idle(_: &ProcessSpec) -> Result<Program, Diagnostics> {
 }
 
 #[test]
-fn tests_that_use_a_wrong_address_for_a_service_are_inconclusive() {
+fn tests_that_ignore_errors_are_inconclusive_and_unresolved_names_are_listed() {
     let compose = "services:
   app: {image: test/web, ports: ['8080:80']}
   db: {image: test/web}
   tests: {image: test/idle}";
-    for (addresses, cause) in [
-        ("localhost, db", Some("`localhost` is the container of tests; use app:80")),
-        ("'localhost:8080'", Some("use the service's name and own port")),
-        ("'localhost:8080', db", Some("use the service's name and own port")),
-        ("'app:81', db", Some("app-1: nothing listens on port 81")),
-        ("ap", Some("tests looked up `ap`, which never resolved, and contacted no service")),
-        ("app.example", Some("tests looked up `app.example`")),
-        ("ap, app", None),
-        ("", None),
-        ("'localhost:1'", None),
-        ("localhost, 'localhost:8080', 'app:81', app, db", None),
-    ] {
+    for addresses in ["localhost, db", "ap", "app.example", "ap, app", "app, db"] {
         let scenario = format!(
             "scenario: test
 system: {{compose: docker-compose.yml, use: {{test/web: web, tests: idle}}}}
@@ -146,62 +135,7 @@ phases:
             addresses.split(", ").any(|it| ["ap", "app.example"].contains(&it)),
             "{addresses}: {notes:?}"
         );
-        let expected = if cause.is_some() { Verdict::Inconclusive } else { Verdict::Passed };
-        assert_eq!(verdict, expected, "{addresses}: {invariants:?}");
-        let has_cause = |cause| invariants.iter().any(|check| check.detail.contains(cause));
-        assert!(cause.is_none_or(has_cause), "{addresses}: {invariants:?}");
-    }
-}
-
-#[test]
-fn client_without_any_response_is_inconclusive_unless_failures_are_expected() {
-    for (checks, verdict) in [
-        ("expect: {max_latency: < 1s}}]", Verdict::Inconclusive),
-        ("expect: {status: {5xx: 0%}}}]", Verdict::Inconclusive),
-        ("}]\ninvariants: [no-server-error]", Verdict::Inconclusive),
-        ("expect: {success: 100%}}]", Verdict::Failed),
-        ("expect: {success: < 100%}}]", Verdict::Passed),
-        ("steps: [kill: app], expect: {max_latency: < 1m}}]", Verdict::Passed),
-        ("steps: [kill: db], expect: {max_latency: < 1m}}]", Verdict::Inconclusive),
-        (
-            "steps: [latency: {delay: 5ms, target: app}], expect: {max_latency: < 1m}}]",
-            Verdict::Inconclusive,
-        ),
-        ("steps: [{pause: app, for: 1s}], expect: {max_latency: < 1m}}]", Verdict::Inconclusive),
-    ] {
-        let scenario = format!(
-            "scenario: test
-system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: app}}}}
-clients:
-  - {{name: right, get: 'http://app/', rate: 5/s}}
-  - {{name: wrong, get: 'http://app:81/', rate: 5/s}}
-phases: [{{phase: all, for: 2s, {checks}"
-        );
-        let files = [("docker-compose.yml", COMPOSE)];
-        let plan =
-            valid_plan("scope-no-response", &scenario, &files, &[("web", load), ("app", load_app)]);
-        assert_eq!(simulate(&plan, 1).summary.verdict, verdict, "{checks}");
-    }
-}
-
-#[test]
-fn fault_explains_missing_responses_only_for_clients_of_its_target() {
-    for (address, verdict) in [
-        ("localhost:8080", Verdict::Passed),
-        ("app", Verdict::Passed),
-        ("db:81", Verdict::Inconclusive),
-    ] {
-        let scenario = format!(
-            "scenario: test
-system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: web}}}}
-clients:
-  - {{name: first, get: 'http://app/', rate: 5/s}}
-  - {{name: second, get: 'http://{address}/', rate: 5/s}}
-phases: [{{phase: all, for: 2s, steps: [kill: app], expect: {{max_latency: < 1m}}}}]"
-        );
-        let files = [("docker-compose.yml", COMPOSE)];
-        let plan = valid_plan("scope-other-fault", &scenario, &files, &[("web", load)]);
-        let summary = simulate(&plan, 1).summary;
-        assert_eq!(summary.verdict, verdict, "{address}: {:?}", summary.invariants);
+        assert_eq!(verdict, Verdict::Inconclusive, "{addresses}: {invariants:?}");
+        assert_eq!(invariants.last().unwrap().detail, "the checks also pass without app, db");
     }
 }

@@ -6,7 +6,7 @@
 //! ineffective. Any other step that finds no process fails, and the run is inconclusive.
 
 use squall_chaos::ChaosPodPhase;
-use squall_record::{ContactKind, Event, Name, Pod, Pods, RunRecord};
+use squall_record::{Event, Name, Pod, Pods, RunRecord};
 
 use super::FaultInjector;
 use crate::platform::PodHosts;
@@ -34,16 +34,10 @@ impl FaultInjector<'_> {
     /// Returns the reason if none of a target's containers has a process.
     pub(super) fn absence_reason(&self, target: &str) -> Option<&'static str> {
         let (pods, record) = (self.pods_named(target), self.runner.journal.timeline());
-        // A server is never a one-shot task, regardless of its exit status.
-        let is_server = || {
-            let mut contacts = self.runner.platform.contacts().into_iter().flatten();
-            let names = Vec::from_iter(pods.iter().map(|pod| host_name(pod, &record)));
-            contacts.any(|it| it.kind == ContactKind::Listen && names.contains(&it.host))
-        };
         let all = |is: fn(&PodHosts, &RunRecord) -> bool| {
             !pods.is_empty() && pods.iter().all(|pod| is(pod, &record))
         };
-        if all(has_finished) && !is_server() {
+        if all(has_finished) {
             Some("it had already exited with status 0")
         } else if !self.runner.scenario.allow_ineffective_faults {
             None
@@ -83,7 +77,7 @@ fn latest_first<'a>(pod: &PodHosts, record: &'a RunRecord) -> impl Iterator<Item
     events.filter(move |it| it.host == host || it.targets.contains(&name)).map(|it| &it.event)
 }
 
-/// Returns the name of a pod's host in events and contacts.
+/// Returns the name of a pod's host in events.
 fn host_name(pod: &PodHosts, record: &RunRecord) -> Name {
     let name = pod.member.name.as_str();
     Pods::new(&record.changes).get(name).map(Pod::host).cloned().unwrap_or_else(|| name.into())

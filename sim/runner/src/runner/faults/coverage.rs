@@ -1,64 +1,45 @@
-//! Reports each injected fault, and the hosts that it affects, to `FaultCoverage`.
+//! Reports each injected fault to `FaultCoverage`.
 
 use squall_fault::{Fault, HostFault, ProcessAction, RuleHit};
-use squall_record::Name;
-use squall_scenario::file::{Links, SystemManifests};
 
 use super::FaultInjector;
-use crate::runner::active_faults::{ActiveFault, ActiveTargets, LinkSet};
-use crate::runner::fault_coverage::{FaultScope, INSTANT_ID};
+use crate::runner::active_faults::{ActiveFault, ActiveTargets};
+use crate::runner::fault_coverage::Effect;
+
+const NO_CONTAINER: &str = "the fault affected no container";
 
 impl FaultInjector<'_> {
-    /// Tracks an active fault. `ends` names the endpoints of a link fault.
-    pub(super) fn track_fault(&self, fault: &ActiveFault, ends: Vec<Name>) {
-        let names = fault.targets.names();
+    /// Tracks an active fault. Only the simulation counts the packets and operations that it matches.
+    pub(super) fn track_fault(&self, fault: &ActiveFault) {
+        let what = format!("{}{}", fault.what, fault.targets.suffix());
         // These faults affect everything that the host does.
         let affects_whole_hosts = matches!(
             fault.fault,
             Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)) | Fault::Pod(_)
         );
-        if affects_whole_hosts && !names.is_empty() {
-            return names.into_iter().for_each(|name| self.track_targets(fault.id, name, &[name]));
-        }
-        let scope = match &fault.targets {
-            ActiveTargets::Links { between, .. } => link_scope(between, ends),
-            ActiveTargets::Hosts(_) => FaultScope::Hosts(self.target_names(names)),
-            ActiveTargets::Route { .. } => FaultScope::Hosts(self.backend_names(fault)),
+        let is_counted = !affects_whole_hosts && self.runner.platform.is_simulated();
+        let effect = match &fault.targets {
+            _ if is_counted => Effect::Counting(Box::new(fault.clone())),
+            ActiveTargets::Hosts(hosts) if hosts.is_empty() => Effect::Missed(NO_CONTAINER.into()),
+            _ => Effect::Matched,
         };
-        self.coverage.lock().track_counted(fault, scope, self.runner.platform.now());
-    }
-
-    /// Adds the new hosts of recurring targets and of routes to the tracked faults.
-    pub(super) fn track_new_hosts(&self) {
-        for fault in &self.active.all {
-            let mut names = self.target_names(self.recurring_names(fault.id));
-            names.extend(self.backend_names(fault));
-            self.coverage.lock().update_targets(fault, names);
-        }
+        self.track(&what, Some(fault.record_id), effect);
     }
 
     /// Tracks an action on a target's processes.
     pub(super) fn track_process_action(&self, target: &str, process: ProcessAction) {
         if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
-            self.track_targets(INSTANT_ID, target, &[target]);
-        }
-        let is_lasting = match process {
-            // The kubelet restarts a killed container.
-            ProcessAction::Kill => {
-                matches!(self.runner.scenario.system.manifests, SystemManifests::Compose(_))
-            }
-            ProcessAction::Stop | ProcessAction::Pause => true,
-            _ => false,
-        };
-        if !is_lasting {
-            self.coverage.lock().end_for_target(target, self.runner.platform.now());
+            self.track_instant(target);
         }
     }
 
-    pub(super) fn track_reset(&self, what: &str, record_id: u32, links: &Links) -> RuleHit {
-        let (targets, peers) = self.ends(links);
-        let scope = link_scope(&self.between(links), [targets, peers].concat());
-        self.coverage.lock().track_reset(what, record_id, scope, self.runner.platform.now())
+    /// Tracks a reset. Returns the flag to set if it closes a connection.
+    pub(super) fn track_reset(&self, what: &str, record_id: u32) -> RuleHit {
+        let hit = RuleHit::default();
+        let is_counted = self.runner.platform.is_simulated();
+        let effect = if is_counted { Effect::Reset(hit.clone()) } else { Effect::Matched };
+        self.track(what, Some(record_id), effect);
+        hit
     }
 
     /// Tracks an instantaneous action on a target.
@@ -67,28 +48,17 @@ impl FaultInjector<'_> {
     }
 
     pub(super) fn track_instant_on(&self, what: &str, targets: &[&str]) {
-        self.track_targets(INSTANT_ID, what, targets);
-        self.coverage.lock().end_for_target(what, self.runner.platform.now());
+        if targets.iter().all(|name| self.hosts_named(name).is_empty()) {
+            return self.track_miss(what, NO_CONTAINER);
+        }
+        self.track(what, None, Effect::Matched);
     }
 
     pub(super) fn track_miss(&self, what: &str, why: &str) {
-        self.coverage.lock().track_miss(what, why, self.runner.platform.now());
+        self.track(what, None, Effect::Missed(why.to_owned()));
     }
 
-    /// Returns the names of the current backends of a route. Empty for other faults.
-    fn backend_names(&self, fault: &ActiveFault) -> Vec<Name> {
-        let ActiveTargets::Route { faults_by_host, .. } = &fault.targets else { return Vec::new() };
-        let names = faults_by_host.keys().filter_map(|host| self.container_name(*host));
-        self.target_names(Vec::from_iter(names).iter().map(String::as_str))
+    fn track(&self, what: &str, record_id: Option<u32>, effect: Effect) {
+        self.coverage.lock().track(what, record_id, effect, self.runner.platform.now());
     }
-
-    /// Tracks a fault on the current hosts of its targets.
-    fn track_targets(&self, id: usize, what: &str, targets: &[&str]) {
-        let hosts = self.target_names(targets.iter().copied());
-        self.coverage.lock().track_hosts(id, what, hosts, self.runner.platform.now());
-    }
-}
-
-fn link_scope(links: &LinkSet, ends: Vec<Name>) -> FaultScope {
-    if links.is_all_links() { FaultScope::AllHosts } else { FaultScope::Hosts(ends) }
 }

@@ -9,6 +9,7 @@ use squall_scenario::units::text::duration;
 
 use super::{Condition, FaultInjector};
 use crate::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
+use crate::runner::fault_coverage::Effect;
 use crate::runner::roles::resolve_name;
 
 impl FaultInjector<'_> {
@@ -70,7 +71,7 @@ impl FaultInjector<'_> {
     pub(in crate::runner) fn record_call_reset(&mut self, id: usize, links: &Links) {
         let (what, record_id) = self.record_reset(links);
         if !self.conditions.contains_key(&Condition::Fault(id)) {
-            self.track_reset(&what, record_id, links).set();
+            self.track_reset(&what, record_id).set();
         }
     }
 
@@ -80,8 +81,9 @@ impl FaultInjector<'_> {
     }
 
     /// Reports a failpoint as an ineffective fault.
-    pub(in crate::runner) fn record_miss(&self, what: &str, reason: &str) {
+    pub(in crate::runner) fn record_miss(&self, what: &str, reason: &str, is_optional: bool) {
         let now = self.runner.platform.now().saturating_sub(Duration::from_millis(1));
-        self.coverage.lock().track_miss(what, reason, now);
+        let effect = if is_optional { Effect::MissedOptional } else { Effect::Missed };
+        self.coverage.lock().track(what, None, effect(reason.to_owned()), now);
     }
 }

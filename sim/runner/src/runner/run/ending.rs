@@ -1,12 +1,14 @@
-//! Heals all faults, for a quiet period or for the properties that end a run, and evaluates those
-//! properties.
+//! Heals all faults, when a program requests that or a run ends, and evaluates the properties that
+//! end a run.
 
 use std::time::Duration;
 
 use futures::StreamExt;
 use squall_chaos::ChaosPodPhase;
+use squall_container::hosts::HostId;
 use squall_record::{Event, PropertyKind};
-use squall_scenario::file::PropertySchedule;
+use squall_scenario::file::{PropertySchedule, ScenarioClient};
+use squall_scenario::timeline::Timeline;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{STEP_TIMEOUT, ScenarioRun};
@@ -53,6 +55,36 @@ impl ScenarioRun<'_> {
         }
         self.recorder.addresses_changed();
         self.faults.hosts_changed();
+    }
+
+    /// Waits for the clients to exit, ends the scenario, and heals its faults.
+    ///
+    /// A container that a step stopped without `for` stays down, because its restart could return
+    /// data that the remaining system has lost.
+    pub(super) async fn end_and_heal(&mut self, timeline: &Timeline) {
+        let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
+        let started =
+            self.clients.iter().zip(schedules).filter(|(_, schedule)| !schedule.is_empty());
+        self.finish_clients(&Vec::from_iter(started.map(|(host, _)| *host))).await;
+        self.sessions.finish_tallies();
+        self.end_scenario().await;
+        self.heal_all_but_outages();
+        self.wait_for_healing().await;
+    }
+
+    /// Waits for clients to complete their iterations. Returns false if one has not exited.
+    pub(super) async fn finish_clients(&mut self, hosts: &[HostId]) -> bool {
+        let (runner, slack) = (self.runner, self.runner.request_deadline());
+        let longest = runner.scenario.clients.iter().map(ScenarioClient::max_iteration_duration);
+        let limit = longest.max().unwrap_or_default().saturating_add(slack).max(STEP_TIMEOUT);
+        if self.are_clients_idle
+            && !runner.wait_for_exits(hosts, limit).await
+            && !runner.stop_clients(hosts).await
+        {
+            self.are_clients_idle = false;
+            self.report_running_client();
+        }
+        self.are_clients_idle
     }
 
     /// Records [`Event::ScenarioEnded`] once. Everything that follows has a later timestamp.

@@ -15,11 +15,6 @@ use squall_scenario::timeline::TimelineEvent;
 
 use super::ScenarioRun;
 use crate::platform::{ArmedFailpoint, FailpointHit, HeldCall};
-use crate::runner::run_check;
-
-/// Name of the check that is inconclusive if a failpoint in a scenario file did not fire, or if its
-/// step did not complete.
-const FAILPOINTS_FIRE: &str = "failpoints-fire";
 
 /// The state of the failpoints, by timeline event id.
 #[derive(Default)]
@@ -149,24 +144,12 @@ impl ScenarioRun<'_> {
         for event in cancelled.iter().filter(|event| !event.undo) {
             let action = &event.step.action;
             if !matches!(action.fault(), Some(Fault::Stall(_))) {
-                let reason = "its action was skipped, because its stall was cut short";
-                self.faults.skip(&event.step, "skipped, because its stall was cut short");
+                let reason = "skipped, because its stall was cut short";
                 let when = self.failpoints.fired[&event.id].clone();
-                self.report_incomplete(&when, Some(action), reason);
+                self.report_miss(&when, action, reason);
             }
         }
         self.release_stalls();
-    }
-
-    /// Cancels all failpoints after the last phase, and reports those whose `for` has not ended.
-    pub(super) fn finish_failpoints(&mut self) {
-        self.cancel_failpoints();
-        for (id, when) in std::mem::take(&mut self.failpoints.fired) {
-            if self.pending.iter().any(|event| event.id == id && event.undo) {
-                let reason = "it fired too late for its `for` to end; lengthen the last phase";
-                self.report_incomplete(&when, None, reason);
-            }
-        }
     }
 
     /// Disarms a failpoint, if it has not fired, and reports it.
@@ -176,19 +159,15 @@ impl ScenarioRun<'_> {
             0 => "it never fired, because the event did not occur".to_owned(),
             count => format!("it never fired: `nth` is {}, but the count was {count}", when.nth),
         };
-        self.faults.record_miss(&format!("the failpoint {when}"), &reason);
-        self.report_incomplete(&when, Some(&step.action), &reason);
+        self.report_miss(&when, &step.action, &reason);
     }
 
-    /// Reports a step that did not complete. `skipped` is its action, if that was not executed.
-    fn report_incomplete(&mut self, when: &Failpoint, skipped: Option<&StepAction>, reason: &str) {
+    /// Reports a step whose action was not executed.
+    fn report_miss(&mut self, when: &Failpoint, action: &StepAction, reason: &str) {
         let what = format!("the failpoint {when}");
-        if let Some(StepAction::Exec(exec)) = skipped {
+        if let StepAction::Exec(exec) = action {
             self.commands.give_up(exec, format!("{what}: {reason}"));
         }
-        // A generated failpoint is one of many attempts, but a written one is the subject of the test.
-        if !self.runner.scenario.allow_ineffective_faults && !when.is_optional {
-            self.run_errors.push(run_check(FAILPOINTS_FIRE, None, format!("{what}: {reason}")));
-        }
+        self.faults.record_miss(&what, reason, when.is_optional);
     }
 }

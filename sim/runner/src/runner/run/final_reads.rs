@@ -8,11 +8,11 @@ use squall_container::hosts::HostId;
 use squall_record::{HttpResult, RequestRecord, RunRecord};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{FlowRequest, FlowStep, ResponseCheck};
-use squall_scenario::timeline::{ClientSchedule, Timeline};
+use squall_scenario::timeline::ClientSchedule;
 use tokio::time::{Instant, sleep};
 
+use super::ScenarioRun;
 use super::ending::{RECOVERY_TIME, last_change_us, wait_for_recovery};
-use super::{STEP_TIMEOUT, ScenarioRun};
 use crate::journal::micros;
 use crate::recorder::Recorder;
 use crate::runner::workload::Workload;
@@ -30,33 +30,6 @@ const SIMULATED_LAG_MAX: Duration = Duration::from_secs(2 * 3_600);
 const FLOW_RUNS_MAX: usize = 3;
 
 impl ScenarioRun<'_> {
-    /// If a checker needs final reads, waits for the clients and `workloads` to exit, ends the
-    /// scenario, and heals its faults. Returns true if final reads can follow.
-    ///
-    /// A container that a step stopped without `for` stays down, because its restart could return
-    /// data that the remaining system has lost.
-    pub(super) async fn prepare_final_reads(
-        &mut self,
-        timeline: &Timeline,
-        workloads: &[HostId],
-        deadline: Instant,
-    ) -> bool {
-        if self.runner.scenario.invariants.iter().all(|one| one.final_reads().is_none()) {
-            return false;
-        }
-        let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
-        let started =
-            self.clients.iter().zip(schedules).filter(|(_, schedule)| !schedule.is_empty());
-        let started: Vec<HostId> = started.map(|(host, _)| *host).collect();
-        self.wait_for_workloads(workloads, deadline).await;
-        let are_idle = self.finish_clients(&started).await;
-        self.sessions.finish_tallies();
-        self.end_scenario().await;
-        self.heal_all_but_outages();
-        self.wait_for_healing().await;
-        are_idle
-    }
-
     /// Heals all faults, and runs the final operations of a generated workload.
     pub(super) async fn finish_generated(&mut self, workload: &Workload<'_>) {
         self.end_scenario().await;
@@ -167,14 +140,6 @@ impl ScenarioRun<'_> {
             && check(self.runner, self.recorder)
                 .into_iter()
                 .all(|(passed, reads)| passed.is_some_and(|passed| passed || reads.lag.is_some()))
-    }
-
-    /// Waits for clients to complete their iterations. Returns false if one does not exit.
-    async fn finish_clients(&mut self, hosts: &[HostId]) -> bool {
-        let (runner, slack) = (self.runner, self.runner.request_deadline());
-        let longest = runner.scenario.clients.iter().map(ScenarioClient::max_iteration_duration);
-        let limit = longest.max().unwrap_or_default().saturating_add(slack).max(STEP_TIMEOUT);
-        runner.wait_for_exits(hosts, limit).await || runner.stop_clients(hosts).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! Executes the actions that programs request. They are exempt from quiet periods.
+//! Executes the actions that programs request. `$ANTITHESIS_STOP_FAULTS` does not apply to them.
 
 use std::time::Duration;
 

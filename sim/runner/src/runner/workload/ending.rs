@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
+use squall_check::verdict::Check;
 use squall_record::{Fault, Name, PropertyExample, PropertyKind, Symptom};
-use squall_scenario::file::property::NODES_SERVE;
 use squall_scenario::file::workload::Generator;
 use squall_scenario::units::text::duration;
 use tokio::time::Instant;
@@ -70,7 +70,7 @@ impl Workload<'_> {
         if let Some(reason) = self.untested_reason(had_written) {
             let properties = &mut self.runner.journal.reports().properties;
             properties
-                .entry("operations-complete", PropertyKind::Default)
+                .entry(Check::OperationsComplete.name(), PropertyKind::Default)
                 .mark_inconclusive(reason);
         }
     }
@@ -131,7 +131,7 @@ impl Workload<'_> {
         let alternative_cause =
             unserved.as_ref().and_then(|unserved| self.alternative_cause(unserved, had_written));
         let reports = &mut *runner.journal.reports();
-        let state = reports.properties.entry(NODES_SERVE, PropertyKind::Default);
+        let state = reports.properties.entry(Check::NodesServe.name(), PropertyKind::Default);
         let startup_timeout = runner.scenario.system.startup_timeout;
         let (class, node, limit, error) = match unserved {
             None => return,
@@ -151,8 +151,6 @@ impl Workload<'_> {
         } else {
             let at_us = micros(runner.platform.now());
             let container = Name::from(node.unwrap_or_else(|| self.config.service.value.clone()));
-            // A client that cannot open records no operation.
-            reports.observed_us.insert(container.clone(), at_us);
             let example = PropertyExample {
                 at_us,
                 container,

@@ -14,8 +14,8 @@ use tokio::sync::mpsc;
 use super::Workload;
 use crate::Runner;
 use crate::platform::{CommandError, CommandFuture, ContainerCommand};
-use crate::properties::symptom::error_message;
 use crate::runner::commands::containers;
+use squall_check::symptom::error_message;
 
 /// The name of the clients in the log.
 const LABEL: &str = "client";

@@ -123,6 +123,9 @@ impl Platform for Handle {
     fn now(&self) -> Duration {
         self.0.start.elapsed()
     }
+    fn is_simulated(&self) -> bool {
+        self.0.packet_at.is_some()
+    }
     fn respond(&self, _: String, _: String, response: String) -> SystemFuture {
         self.0.state.lock().unwrap().helper_responses.push((self.now(), response));
         Box::pin(async { Ok(()) })

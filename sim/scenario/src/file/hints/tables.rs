@@ -29,6 +29,16 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
         "services volumes networks",
         "define it in the Compose file, or under `system.override`",
     ),
+    (
+        "default_properties",
+        "no-unexpected-exit",
+        "it was removed; write `exits: {SERVICE: never}` or `exits: {SERVICE: allowed}` at the top level",
+    ),
+    (
+        "default_properties",
+        "services-recover",
+        "it was removed; write `recovery: false` or `recovery: {within: 5m}` at the top level",
+    ),
     (".", "stages scenarios", "write `phases: [{phase: NAME, for: 30s, load: 50/s}]`"),
     (
         ". clients",

@@ -21,7 +21,7 @@ pub(super) struct Check {
 pub(super) const CHECKS: &[Check] = {
     use Bug::*;
     use Workload::*;
-    // A default property cannot make a run pass. Only the first of these makes Squall heal all faults.
+    // Only the first of these has final reads.
     const ANY: &[Workload] = &[Set, Register];
     &[
         Check { name: "set", workloads: &[Set], bugs: &[LostWrite, DuplicateWrite, NoPersistence] },
@@ -114,7 +114,6 @@ pub(super) struct Case {
 #[derive(Clone, Debug)]
 struct Fault {
     at_ms: u64,
-    target: &'static str,
     /// The step without its `at`.
     step: String,
 }
@@ -152,7 +151,7 @@ impl Case {
         if matches!(bug, Bug::NoPersistence | Bug::StaleLockFile | Bug::ExitLoop | Bug::Hang) {
             let action = random.choose(&["kill", "power_off"]);
             let step = format!("{action}: {STORE}, for: {}ms", random.between(200, 2_000));
-            case.faults.push(Fault { at_ms: random.between(1_000, 3_000), target: STORE, step });
+            case.faults.push(Fault { at_ms: random.between(1_000, 3_000), step });
         }
         while case.faults.len() < (seed % 4) as usize {
             let fault = case.generate_fault(random);
@@ -164,12 +163,6 @@ impl Case {
     /// Returns the service to which the workers connect.
     pub(super) fn server(&self) -> &'static str {
         if self.services.contains(&PROXY) { PROXY } else { STORE }
-    }
-
-    /// Returns false if no fault until `at_ms` can have affected `service`, even indirectly.
-    pub(super) fn may_be_affected(&self, service: &str, at_ms: u64) -> bool {
-        let mut started = self.faults.iter().filter(|fault| fault.at_ms <= at_ms);
-        started.any(|fault| (fault.target == BYSTANDER) == (service == BYSTANDER))
     }
 
     pub(super) fn compose(&self) -> String {
@@ -202,12 +195,14 @@ system: {{compose: compose.yaml, use: {{test/node: node}}}}
 network: {{latency: {}us}}
 clients: [{}]
 phases: [{{phase: faults, for: {}ms, steps: [{}]}}]
-invariants: [{}]",
+invariants: [{}]
+exits: {{{}: never}}",
             self.latency_us,
             client.unwrap_or_default(),
             ACTIVE_MS + 1_000,
             steps.join(", "),
-            self.workload.invariant()
+            self.workload.invariant(),
+            self.buggy_service
         )
     }
 
@@ -230,7 +225,7 @@ invariants: [{}]",
         if kind != "reset" && random.chance(0.8) {
             step += &format!(", for: {}ms", random.between(200, 2_500));
         }
-        Fault { at_ms: random.between(300, 4_000), target, step }
+        Fault { at_ms: random.between(300, 4_000), step }
     }
 }
 

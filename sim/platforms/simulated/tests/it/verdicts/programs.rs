@@ -82,10 +82,7 @@ async fn inject_failure(context: &Context, name: &str, host: &Host) -> ExitError
         if !context.trigger(bug) {
             continue;
         }
-        // An exit after a fault is indistinguishable from a legitimate one.
-        if bug != Bug::Exit || !context.case.may_be_affected(name, context.elapsed_ms() + TICK_MS) {
-            context.record_violation();
-        }
+        context.record_violation();
         if let Some(message) = message {
             host.out.message(MAIN_PROCESS, message);
         }

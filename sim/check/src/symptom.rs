@@ -1,18 +1,22 @@
 //! Selects the error message from the output of a program that failed. It identifies the failure,
 //! and has no effect on a verdict.
 
-use crate::message::is_message;
+use squall_record::{Name, RunRecord};
 
 const MESSAGE_BYTES_MAX: usize = 500;
 
 /// Number of log lines that are reported with a violation.
-pub(super) const EXCERPT_LINES: usize = 10;
+const EXCERPT_LINES: usize = 10;
+
+/// The last output of a process omits lines that precede its final line by more than this, because
+/// they may predate a restart.
+pub const LAST_LINES_WINDOW_US: u64 = 1_000_000;
 
 const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "exception"];
 
 /// Returns the last diagnostic, which is a line such as `KeyError: 'id'`, followed by the last line
 /// unless that is a summary such as `1 failed`.
-pub(crate) fn error_message(output: &str) -> String {
+pub fn error_message(output: &str) -> String {
     let lines = output.lines().map(str::trim).filter(|line| line.contains(char::is_alphanumeric));
     let lines = Vec::from_iter(lines);
     match (lines.iter().rposition(|line| is_diagnostic(line)), lines.as_slice()) {
@@ -33,9 +37,19 @@ pub(crate) fn error_message(output: &str) -> String {
     }
 }
 
+/// Returns an excerpt of a container's log until `at_us`, and the error message in it.
+pub(crate) fn last_output(record: &RunRecord, container: &Name, at_us: u64) -> (String, String) {
+    let lines = record.log.output().filter(|line| line.host == *container && line.at_us <= at_us);
+    let lines = Vec::from_iter(lines);
+    let Some(last) = lines.last() else { return Default::default() };
+    let recent = lines.partition_point(|line| line.at_us + LAST_LINES_WINDOW_US <= last.at_us);
+    let lines = &lines[recent.min(lines.len().saturating_sub(EXCERPT_LINES))..];
+    excerpt_and_message(&Vec::from_iter(lines.iter().map(|it| &*it.text)))
+}
+
 /// Returns an excerpt of the end of a log, and its error message. The excerpt is the last lines,
 /// unless a stack trace displaces the diagnostic from them. It then starts with the diagnostic.
-pub(super) fn excerpt_and_message(lines: &[&str]) -> (String, String) {
+fn excerpt_and_message(lines: &[&str]) -> (String, String) {
     let is_indented = |line: &&str| line.starts_with([' ', '\t']);
     // A stack frame is indented, or is followed by an indented source location.
     let is_frame = |index: &usize| lines[*index..].iter().take(2).any(is_indented);
@@ -71,8 +85,8 @@ fn complete_pytest_summary(line: &str, earlier: &[&str]) -> Option<String> {
 
 /// Returns the heading and the error message of the first failed test in TAP or in the output of
 /// Python's unittest. In TAP, a test precedes its suite.
-pub(crate) fn failed_test_message(output: &str) -> Option<String> {
-    let (mut lines, mut previous) = (output.lines().filter(|line| !is_message(line)), "");
+pub fn failed_test_message<'a>(mut lines: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut previous = "";
     let heading = lines.find(|&line| {
         let follows_separator = std::mem::replace(&mut previous, line).starts_with("======");
         (follows_separator && (line.starts_with("FAIL: ") || line.starts_with("ERROR: ")))
@@ -177,7 +191,7 @@ mod tests {
                 Some("FAIL: test_a AssertionError: 1 != 2"),
             ),
         ] {
-            assert_eq!(failed_test_message(output).as_deref(), expected);
+            assert_eq!(failed_test_message(output.lines()).as_deref(), expected);
         }
     }
 }

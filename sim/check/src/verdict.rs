@@ -1,0 +1,139 @@
+//! Decides the verdict of a run on any platform, as the book's page "Verdicts" defines it.
+//!
+//! [`decide`] is a pure function of the scenario's [`Rules`], the run's record and the results of its
+//! controls. The record already has the results of the checks that the scenario declares.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `table` | every built-in check; the book's reference is generated from it |
+//! | `rules` | the settings of a scenario that affect the verdict |
+//! | `control` | the baseline and the negative control, and the checks that only they decide |
+//! | `run` | the facts of a record that several checks share |
+//! | `crashes`, `exits` | `no-crash`, `no-oom-kill` and `no-unexpected-exit` |
+//! | `recovery`, `disturbance` | `services-recover`, and when a run may end |
+//! | `unsupported` | failures that Squall or the local machine may have caused |
+//!
+//! Out of scope: why a process exited, and which hosts communicated.
+
+mod control;
+mod crashes;
+mod disturbance;
+mod exits;
+mod recovery;
+mod rules;
+mod run;
+mod table;
+#[cfg(test)]
+mod tests;
+mod unsupported;
+
+use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict};
+
+pub use control::{Control, ControlResult, Controls};
+pub use recovery::{needs_quiet_period, quiet_period_left};
+pub use rules::{ClientRules, ExitRule, Recovery, Rules};
+use run::Run;
+pub use table::{CHECKS, Check, CheckEffect, CheckRow};
+
+/// The verdict of a run, and what it adds to the run's summary.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Decision {
+    pub verdict: Verdict,
+    /// The results of the built-in checks that are evaluated on the record.
+    pub checks: Vec<Invariant>,
+    /// See [`Summary::exits`].
+    pub exits: Vec<String>,
+    /// See [`Summary::unsupported`].
+    pub unsupported: Vec<String>,
+    pub notes: Vec<String>,
+}
+
+/// The result of evaluating a built-in check.
+enum CheckResult {
+    /// It is turned off, or does not apply to the run.
+    Skipped,
+    Passed,
+    /// One result for each distinct violation. Their names are set later.
+    Failed(Vec<Invariant>),
+    NoAnswer(String),
+    /// The result depends on a control that has not run.
+    Needs(Control),
+}
+
+/// Returns the verdict of a run. Earlier decisions in `record` are ignored.
+///
+/// # Errors
+///
+/// Returns a control that is missing from `controls`, if its result can change the verdict.
+pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<Decision, Control> {
+    let (run, summary) = (Run::new(rules, record, controls), &record.summary);
+    let (mut decision, mut needed) = (Decision::default(), None);
+    for row in &CHECKS {
+        match row.evaluate.map_or(CheckResult::Skipped, |evaluate| evaluate(&run)) {
+            CheckResult::Skipped => {}
+            CheckResult::Passed => decision.checks.extend(rules.lists_passes.then(|| passed(row))),
+            CheckResult::Failed(all) => {
+                let named = all.into_iter().map(|it| Invariant { name: row.name.to_owned(), ..it });
+                decision.checks.extend(named);
+            }
+            CheckResult::NoAnswer(why) => decision.checks.push(row.check.no_answer(why)),
+            CheckResult::Needs(control) => needed = needed.or(Some(control)),
+        }
+    }
+    let expectations = summary.phases.iter().flat_map(|phase| &phase.expectations);
+    let checks =
+        summary.invariants.iter().filter(|it| !is_decided_here(it)).chain(&decision.checks);
+    let results =
+        Vec::from_iter(expectations.map(|it| it.passed).chain(checks.map(|it| it.passed)));
+    let (has_failed, is_undecided) = (results.contains(&Some(false)), results.contains(&None));
+    (decision.unsupported, decision.notes) = unsupported::possible_causes(&run, has_failed)?;
+    decision.exits = exits::list(&run, &decision.checks);
+    decision.verdict = match needed {
+        _ if !summary.unsupported.is_empty() || !decision.unsupported.is_empty() => {
+            Verdict::Inconclusive
+        }
+        _ if has_failed => Verdict::Failed,
+        Some(Control::Baseline) => return Err(Control::Baseline),
+        _ if is_undecided => Verdict::Inconclusive,
+        Some(control) => return Err(control),
+        None => Verdict::Passed,
+    };
+    Ok(decision)
+}
+
+/// Adds the verdict to a record. Calls `run_control` at most once for each control.
+///
+/// # Errors
+///
+/// Returns the error of `run_control`.
+pub fn apply<E>(
+    rules: &Rules,
+    record: &mut RunRecord,
+    mut run_control: impl FnMut(Control) -> Result<ControlResult, E>,
+) -> Result<(), E> {
+    let mut controls = Controls::default();
+    let decision = loop {
+        match decide(rules, record, &controls) {
+            Ok(decision) => break decision,
+            Err(Control::Baseline) => controls.baseline = Some(run_control(Control::Baseline)?),
+            Err(Control::Negative) => controls.negative = Some(run_control(Control::Negative)?),
+        }
+    };
+    let Summary { verdict, invariants, exits, unsupported, notes, .. } = &mut record.summary;
+    (*verdict, *exits) = (decision.verdict, decision.exits);
+    invariants.retain(|it| !is_decided_here(it));
+    invariants.extend(decision.checks);
+    unsupported.extend(decision.unsupported);
+    notes.extend(decision.notes);
+    Ok(())
+}
+
+/// Returns true for the result of a check that [`decide`] evaluates.
+fn is_decided_here(result: &Invariant) -> bool {
+    CheckRow::of(result).is_some_and(|row| row.evaluate.is_some())
+}
+
+fn passed(row: &CheckRow) -> Invariant {
+    let property = Some(Property { kind: PropertyKind::Default, location: None, example: None });
+    Invariant { property, ..row.check.result(Some(true), "no violation".to_owned()) }
+}

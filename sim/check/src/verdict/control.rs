@@ -1,0 +1,117 @@
+//! The controls of a scenario, and the checks `system-serves` and `checks-can-fail`.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use squall_record::{RunRecord, Summary};
+
+use super::{CheckResult, CheckRow, Rules, Run, disturbance, unsupported};
+use crate::us;
+
+/// A run of the scenario without faults, to which the verdict compares a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Control {
+    /// It has the longest quiet period.
+    Baseline,
+    /// The services in [`Rules::negative_control`] are stopped before the first phase.
+    Negative,
+}
+
+/// The results of the controls that have run.
+#[derive(Clone, Debug, Default)]
+pub struct Controls {
+    pub baseline: Option<ControlResult>,
+    pub negative: Option<ControlResult>,
+}
+
+/// What a verdict needs from the record of a control.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ControlResult {
+    /// The services with an error exit after a successful start.
+    pub(super) exiting_services: BTreeSet<String>,
+    /// The services that were not ready, and the clients with errors, in the last quiet seconds.
+    pub(super) disturbed: BTreeSet<String>,
+    serves: bool,
+    /// Whether it has a declared check, and all of them passed.
+    passes: bool,
+    /// The properties that were not satisfied or not reached.
+    unmet: BTreeSet<String>,
+    /// The rejected syscalls, if the system worked in spite of them.
+    pub(super) tolerated_syscalls: BTreeSet<String>,
+    /// An overloaded machine or unsupported behaviour, if that may explain its exits and errors.
+    pub(super) interference: Option<String>,
+}
+
+impl ControlResult {
+    /// Summarizes the record of a control. It must not have a verdict.
+    pub fn new(rules: &Rules, record: &RunRecord) -> Self {
+        let controls = Controls::default();
+        let (run, summary) = (Run::new(rules, record, &controls), &record.summary);
+        let exits = run.exits();
+        let exiting = exits.iter().filter(|it| it.is_error_after_start());
+        let mut disturbed = BTreeSet::new();
+        if let (Some(recovery), Some(period_us)) = (rules.recovery, &record.quiet_period_us) {
+            let from_us = period_us.end.saturating_sub(us(recovery.quiet));
+            // A client is disturbed from the start of a period until its first request.
+            let all = disturbance::all(&run, period_us.start, period_us.end).into_iter();
+            let last = all.filter(|it| it.depends_on_baseline() && it.to_us > from_us);
+            disturbed.extend(last.map(|it| it.subject.to_owned()));
+        }
+        let (serves, results) = (serves(&run), declared_results(summary));
+        let has_failed = summary.invariants.iter().any(|it| it.passed == Some(false));
+        let works = serves && !has_failed && exits.iter().all(|it| !it.is_error());
+        let syscalls = record.rejected_syscalls.iter().filter(|_| works);
+        let has_errors = !disturbed.is_empty() || exiting.clone().next().is_some();
+        let interference = record.overload.as_ref().or(summary.unsupported.first());
+        Self {
+            interference: interference.filter(|_| has_errors).cloned(),
+            exiting_services: exiting.map(|it| run.service(it.life.container).to_owned()).collect(),
+            disturbed,
+            serves,
+            passes: !results.is_empty() && results.iter().all(|it| *it == Some(true)),
+            unmet: summary.unmet.iter().map(|it| it.name.clone()).collect(),
+            tolerated_syscalls: syscalls.map(|it| unsupported::identity(&run, it)).collect(),
+        }
+    }
+}
+
+pub(super) fn system_serves(run: &Run<'_>) -> CheckResult {
+    let no_answer = |why: &str| CheckResult::NoAnswer(why.to_owned());
+    match &run.controls.baseline {
+        _ if !run.has_started() => CheckResult::Skipped,
+        _ if run.rules.lacks_workload => no_answer(
+            "no service publishes a port for HTTP; add `ports` to one, or run your tests with \
+             `--test 'SERVICE: COMMAND'`",
+        ),
+        _ if serves(run) => CheckResult::Skipped,
+        Some(baseline) if baseline.serves => CheckResult::Skipped,
+        None if run.first_fault_us.is_some() => CheckResult::Needs(Control::Baseline),
+        _ => no_answer("no request succeeds, even without faults"),
+    }
+}
+
+pub(super) fn checks_can_fail(run: &Run<'_>) -> CheckResult {
+    let services = &run.rules.negative_control;
+    let mut passed = run.record.summary.invariants.iter().filter(|it| it.passed == Some(true));
+    match &run.controls.negative {
+        _ if services.is_empty() => CheckResult::Skipped,
+        None => CheckResult::Needs(Control::Negative),
+        Some(control) if control.passes && !passed.any(|it| control.unmet.contains(&it.name)) => {
+            CheckResult::NoAnswer(format!("the checks also pass without {}", services.join(", ")))
+        }
+        Some(_) => CheckResult::Skipped,
+    }
+}
+
+/// Returns true if the system started, and a request of a client succeeded or none was sent.
+pub(super) fn serves(run: &Run<'_>) -> bool {
+    let mut sent = run.requests.iter().filter(|it| !it.is_reported()).peekable();
+    run.has_started() && (sent.peek().is_none() || sent.any(|it| !run.is_error(it)))
+}
+
+/// Returns the results of the checks that the scenario declares.
+fn declared_results(summary: &Summary) -> Vec<Option<bool>> {
+    let expectations = summary.phases.iter().flat_map(|phase| &phase.expectations);
+    let others = summary.invariants.iter().filter(|it| CheckRow::of(it).is_none());
+    expectations.map(|it| it.passed).chain(others.map(|it| it.passed)).collect()
+}

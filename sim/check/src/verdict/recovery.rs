@@ -1,0 +1,175 @@
+//! The check `services-recover`, and the length of the quiet period that decides it.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use squall_record::{Invariant, Name, RequestRecord, RunRecord};
+use squall_units::Time;
+
+use super::disturbance::{self, Disturbance, DisturbanceKind};
+use super::run::without_message;
+use super::{CheckResult, Control, Controls, Recovery, Rules, Run};
+use crate::{seconds, us};
+
+/// Docker's longest restart backoff.
+const DOCKER_BACKOFF_MAX: Duration = Duration::from_secs(60);
+
+/// Returns true if a run in progress has something to recover from: a fault, or an exit with an error.
+pub fn needs_quiet_period(rules: &Rules, timeline: &RunRecord) -> bool {
+    let controls = Controls::default();
+    let run = Run::new(rules, timeline, &controls);
+    rules.recovery.is_some()
+        && (run.first_fault_us.is_some() || run.exits().iter().any(|it| it.is_error()))
+}
+
+/// Returns the least time for which a run in progress must continue. `period_us` is its quiet period
+/// so far, and all `requests` must have an outcome.
+///
+/// The result does not depend on the baseline, so neither does the trace of a run.
+pub fn quiet_period_left(
+    rules: &Rules,
+    timeline: &RunRecord,
+    requests: &[RequestRecord],
+    period_us: Range<u64>,
+) -> Duration {
+    let (Some(recovery), controls) = (rules.recovery, Controls::default()) else {
+        return Duration::ZERO;
+    };
+    let run = Run { requests, ..Run::new(rules, timeline, &controls) };
+    let period = QuietPeriod::new(&run, recovery, period_us);
+    let start_us = period.first_quiet_us(|it| !it.is_final()).min(period.deadline_us);
+    Duration::from_micros(start_us.saturating_add(period.quiet_us).saturating_sub(period.end_us))
+}
+
+pub(super) fn services_recover(run: &Run<'_>) -> CheckResult {
+    let (Some(recovery), Some(period_us)) = (run.rules.recovery, &run.record.quiet_period_us)
+    else {
+        return CheckResult::Skipped;
+    };
+    let period = QuietPeriod::new(run, recovery, period_us.clone());
+    let is_exit = |it: &Disturbance<'_>| !it.depends_on_baseline();
+    if let Some(cause) = period.cause(is_exit) {
+        return CheckResult::Failed(vec![period.violation(run, cause)]);
+    }
+    let baseline = run.controls.baseline.as_ref();
+    let counts = |it: &Disturbance<'_>| {
+        is_exit(it) || baseline.is_none_or(|baseline| !baseline.disturbed.contains(it.subject))
+    };
+    match (period.cause(counts), baseline) {
+        (None, _) => CheckResult::Passed,
+        (Some(_), None) => CheckResult::Needs(Control::Baseline),
+        (Some(cause), Some(_)) => CheckResult::Failed(vec![period.violation(run, cause)]),
+    }
+}
+
+struct QuietPeriod<'a> {
+    healed_us: u64,
+    end_us: u64,
+    quiet_us: u64,
+    /// The earliest and the latest time at which the quiet seconds may begin.
+    earliest_us: u64,
+    deadline_us: u64,
+    /// Ordered by start time.
+    disturbances: Vec<Disturbance<'a>>,
+}
+
+impl<'a> QuietPeriod<'a> {
+    fn new(run: &'a Run<'a>, recovery: Recovery, period_us: Range<u64>) -> Self {
+        let (healed_us, end_us, quiet_us) = (period_us.start, period_us.end, us(recovery.quiet));
+        let mut events = run.record.events.iter();
+        let last_step = events.rfind(|it| it.event.is_fault_or_heal() && it.at_us <= end_us);
+        let earliest_us =
+            healed_us.saturating_sub(quiet_us).max(last_step.map_or(0, |it| it.at_us));
+        let mut disturbances = disturbance::all(run, earliest_us, end_us);
+        // Until its first fault, a run is its own baseline.
+        disturbances.retain(|it| {
+            let is_as_in_baseline =
+                run.first_fault_us.is_none() || (it.is_final() && run.is_before_faults(it.from_us));
+            !(it.depends_on_baseline() && is_as_in_baseline)
+        });
+        let allowed_us = us(recovery.within).saturating_add(backoff_us(run, &period_us));
+        let deadline_us = healed_us.saturating_add(allowed_us);
+        Self { healed_us, end_us, quiet_us, earliest_us, deadline_us, disturbances }
+    }
+
+    /// Returns the start of the first quiet seconds, assuming that nothing happens after the end.
+    fn first_quiet_us(&self, counts: impl Fn(&Disturbance<'_>) -> bool) -> u64 {
+        let mut start_us = self.earliest_us;
+        for one in self.disturbances.iter().filter(|it| counts(it)) {
+            if one.from_us < start_us.saturating_add(self.quiet_us) {
+                start_us = start_us.max(one.to_us.min(self.end_us));
+            }
+        }
+        start_us
+    }
+
+    /// If the quiet seconds did not begin in time, returns a disturbance that prevented that. Exits
+    /// come first and requests last, because the former often cause the latter.
+    fn cause(&self, counts: impl Fn(&Disturbance<'_>) -> bool) -> Option<&Disturbance<'a>> {
+        let last_us = self.deadline_us.min(self.end_us.saturating_sub(self.quiet_us));
+        if self.first_quiet_us(&counts) <= last_us {
+            return None;
+        }
+        self.disturbances.iter().filter(|it| counts(it)).max_by_key(|it| {
+            let rank = match it.kind {
+                DisturbanceKind::Exit(_) => 2,
+                DisturbanceKind::Unready(_) => 1,
+                DisturbanceKind::Requests(_) => 0,
+            };
+            (it.to_us > last_us, rank, it.to_us)
+        })
+    }
+
+    fn violation(&self, run: &Run<'_>, cause: &Disturbance<'_>) -> Invariant {
+        let after = |at_us: u64| seconds(at_us.min(self.end_us).saturating_sub(self.healed_us));
+        let (mut status, mut blames) = (None, Vec::new());
+        let client = Name::from(cause.subject);
+        let (host, at_us, detail) = match cause.kind {
+            DisturbanceKind::Exit(it) => {
+                status = Some(it.exit.status);
+                let rest = if it.exit.is_restarted {
+                    format!(" again {} after healing", after(it.exit.at_us))
+                } else {
+                    " and was not restarted".to_owned()
+                };
+                let (container, status) = (it.life.container, it.exit.status);
+                (container, it.exit.at_us, format!("{container} exited with status {status}{rest}"))
+            }
+            DisturbanceKind::Unready(pod) => {
+                let (name, status, after) = (&pod.name, &pod.status, after(cause.to_us));
+                let detail = format!("the status of {name} is `{status}` {after} after healing");
+                (pod.host(), cause.to_us.min(self.end_us), detail)
+            }
+            DisturbanceKind::Requests(None) => {
+                (&client, self.end_us, format!("{client} sent no request after healing"))
+            }
+            DisturbanceKind::Requests(Some(index)) => {
+                blames.push(index);
+                let RequestRecord { sent_us, outcome, .. } = &run.requests[index];
+                let after = after(*sent_us);
+                let detail =
+                    format!("requests of {client} still fail {after} after healing: {outcome}");
+                (&client, *sent_us, detail)
+            }
+        };
+        let result = run.violation((host, at_us), status, cause.subject.to_owned(), detail);
+        Invariant { blames, ..without_message(result) }
+    }
+}
+
+/// Returns the longest total time for which a container waited for a restart during the period, up to
+/// the longest backoff of its orchestrator.
+fn backoff_us(run: &Run<'_>, period_us: &Range<u64>) -> u64 {
+    let mut totals_us = BTreeMap::new();
+    for life in &run.lives {
+        let Some(exit) = life.exit.filter(|it| it.is_restarted) else { continue };
+        let is_pod = life.pod.is_some_and(|pod| pod.node.is_some());
+        let max_us = us(Time(if is_pod { Recovery::BACKOFF_MAX } else { DOCKER_BACKOFF_MAX }));
+        let started_us = run.restart_us(life, exit).min(period_us.end);
+        let total_us = totals_us.entry(life.container).or_insert(0);
+        *total_us =
+            max_us.min(*total_us + started_us.saturating_sub(exit.at_us.max(period_us.start)));
+    }
+    totals_us.into_values().max().unwrap_or(0)
+}

@@ -1,0 +1,344 @@
+//! Tests each rule of the definition on records. Times are in seconds.
+
+use std::time::Duration;
+
+use squall_record::{
+    Event, Fault, HttpResult, Invariant, Line, LinkFault, Outcome, ProcessAction, RejectedSyscall,
+    RejectionKind, RunRecord, State, StateChange, TimedEvent, UnmetProperty,
+};
+use squall_units::Time;
+
+use super::*;
+use crate::fixtures::{ok, pod_of, record, status};
+
+const S: u64 = 1_000_000;
+
+/// The containers `api` and `db`, and a client that sends one request per second. The scenario ends
+/// at 20 s, and the quiet period at `end_s`.
+#[derive(Clone)]
+struct Case {
+    rules: Rules,
+    record: RunRecord,
+}
+
+impl Case {
+    fn new(end_s: u64) -> Self {
+        let client = ClientRules { name: "load".into(), is_on_at_end: true, ..Default::default() };
+        let rules = Rules { clients: vec![client], ..Rules::default() };
+        let mut record = record((0..end_s).map(ok).collect());
+        (record.quiet_period_us, record.ended_us) = (Some(20 * S..end_s * S), Some(end_s * S));
+        Self { rules, record }.start("api", 0).start("db", 0)
+    }
+
+    /// `db` is killed at 5 s, and started at 8 s.
+    fn with_kill(end_s: u64) -> Self {
+        let killed = Self::new(end_s).step("db", 5, ProcessAction::Kill).exit("db", 5, 137, false);
+        killed.step("db", 8, ProcessAction::Start).start("db", 8)
+    }
+
+    fn event(mut self, host: &str, at_s: u64, event: Event) -> Self {
+        let targets = event.fault().map(|_| host.into()).into_iter().collect();
+        self.record.events.push(TimedEvent { targets, ..TimedEvent::new(at_s * S, host, event) });
+        self.record.events.sort_by_key(|it| it.at_us);
+        self
+    }
+
+    fn step(self, host: &str, at_s: u64, fault: impl Into<Fault>) -> Self {
+        self.event(host, at_s, fault.into().into())
+    }
+
+    fn state(mut self, name: &str, at_s: u64, ready: bool, is_final: bool) -> Self {
+        let State::Pod(mut pod) = pod_of(name, name).state else { unreachable!() };
+        (pod.ready, pod.is_final) = (ready, is_final);
+        self.record.changes.push(StateChange { at_us: at_s * S, state: State::Pod(pod) });
+        self.record.changes.sort_by_key(|it| it.at_us);
+        self
+    }
+
+    fn start(self, name: &str, at_s: u64) -> Self {
+        self.event(name, at_s, Event::ContainerStarted).state(name, at_s, true, false)
+    }
+
+    fn exit(self, name: &str, at_s: u64, status: i32, restarts: bool) -> Self {
+        self.event(name, at_s, Event::ContainerExited(status)).state(name, at_s, false, !restarts)
+    }
+
+    /// `api` exits with `status`, and is restarted one second later.
+    fn restart(self, at_s: u64, status: i32) -> Self {
+        self.exit("api", at_s, status, true).start("api", at_s + 1)
+    }
+
+    fn errors(mut self, times_s: impl IntoIterator<Item = u64>) -> Self {
+        times_s.into_iter().for_each(|at| self.record.requests[at as usize] = status(at, 503));
+        self
+    }
+
+    fn rule(mut self, pattern: &str, rule: ExitRule) -> Self {
+        self.rules.exits.push((pattern.to_owned(), rule));
+        self
+    }
+
+    fn declared(mut self, name: &str, passed: Option<bool>) -> Self {
+        let result = Invariant { name: name.to_owned(), passed, ..Invariant::default() };
+        self.record.summary.invariants.push(result);
+        self
+    }
+
+    fn syscall(mut self, kind: RejectionKind) -> Self {
+        let call = RejectedSyscall { container: "api".into(), what: "io_setup".into(), kind };
+        self.record.rejected_syscalls.push(call);
+        self
+    }
+
+    /// Returns the verdict and the checks that did not pass, or the control that is needed.
+    fn verdict(&self) -> String {
+        self.describe(&Controls::default())
+    }
+
+    /// Like [`Self::verdict`], with `control` as both controls.
+    fn against(&self, control: &Self) -> String {
+        let result = Some(ControlResult::new(&self.rules, &control.record));
+        self.describe(&Controls { baseline: result.clone(), negative: result })
+    }
+
+    fn describe(&self, controls: &Controls) -> String {
+        match decide(&self.rules, &self.record, controls) {
+            Ok(Decision { verdict, checks, .. }) => {
+                checks.iter().fold(verdict.as_str().to_owned(), |text, it| text + " " + &it.name)
+            }
+            Err(control) => format!("needs {control:?}"),
+        }
+    }
+
+    fn left_s(&self) -> u64 {
+        let (record, period_us) = (&self.record, self.record.quiet_period_us.clone().unwrap());
+        quiet_period_left(&self.rules, record, &record.requests, period_us).as_secs()
+    }
+}
+
+fn baseline() -> Case {
+    Case::new(170)
+}
+
+#[test]
+fn failed_check_takes_precedence_over_one_without_an_answer() {
+    let run = Case::new(20);
+    assert_eq!(run.verdict(), "passed");
+    assert_eq!(run.clone().declared("a", None).verdict(), "inconclusive");
+    assert_eq!(run.declared("a", None).declared("b", Some(false)).verdict(), "failed");
+}
+
+#[test]
+fn crash_fails_unless_its_own_disk_had_a_fault() {
+    let damage = || Fault::Damage(serde_json::from_str(r#""wipe""#).unwrap());
+    let crash = |run: Case| run.restart(12, 139);
+    assert_eq!(crash(Case::new(60)).verdict(), "failed no-crash");
+    assert_eq!(crash(Case::new(60).rule("api", ExitRule::Allowed)).verdict(), "failed no-crash");
+    assert_eq!(crash(Case::new(60).step("db", 5, damage())).verdict(), "failed no-crash");
+    assert_eq!(crash(Case::new(60).step("api", 15, damage())).verdict(), "failed no-crash");
+    assert_eq!(crash(Case::new(60).step("api", 5, damage())).verdict(), "passed");
+    assert_eq!(Case::new(60).event("api", 5, Event::OomKilled).verdict(), "failed no-oom-kill");
+}
+
+#[test]
+fn ending_of_the_scenario_counts_towards_the_quiet_period() {
+    assert_eq!(Case::with_kill(20).left_s(), 18);
+    assert_eq!(Case::with_kill(38).left_s(), 0);
+    assert_eq!(Case::with_kill(38).verdict(), "passed");
+    assert_eq!(Case::with_kill(38).errors([30]).left_s(), 23);
+    assert_eq!(Case::with_kill(160).errors(5..160).left_s(), 10);
+}
+
+#[test]
+fn client_must_recover_in_time_unless_it_has_errors_at_the_end_of_the_baseline() {
+    assert_eq!(Case::with_kill(170).errors(5..140).verdict(), "passed");
+    let late = Case::with_kill(170).errors(5..141);
+    assert_eq!(late.verdict(), "needs Baseline");
+    assert_eq!(late.against(&baseline().errors(0..3)), "failed services-recover");
+    assert_eq!(late.against(&baseline().errors([150])), "passed");
+    let intermittent = Case::with_kill(170).errors((5..170).step_by(25));
+    assert_eq!(intermittent.against(&baseline()), "failed services-recover");
+
+    let edited = |edit: fn(&mut Rules)| {
+        let mut run = late.clone();
+        edit(&mut run.rules);
+        run.verdict()
+    };
+    assert_eq!(edited(|it| it.recovery = None), "passed");
+    assert_eq!(edited(|it| it.clients[0].ignored_statuses = vec![503]), "passed");
+    assert_eq!(edited(|it| it.clients[0].is_on_at_end = false), "passed");
+    let longer = |it: &mut Rules| {
+        let [quiet, within] = [10, 130].map(|seconds| Time(Duration::from_secs(seconds)));
+        it.recovery = Some(Recovery { quiet, within });
+    };
+    assert_eq!(edited(longer), "passed");
+}
+
+#[test]
+fn main_process_that_reports_operations_is_a_client() {
+    let reports = |source: &str, complete_index: Option<u64>| {
+        let operation = serde_json::json!({
+            "source": source, "process": "0", "f": "add", "outcome": "failed", "invoked_us": 0,
+            "invoke_index": 0, "complete_index": complete_index,
+        });
+        let mut run = Case::with_kill(170);
+        run.rules.clients.clear();
+        for request in &mut run.record.requests {
+            (request.client, request.outcome) =
+                ("api".into(), HttpResult::Reported(Outcome::Failed));
+            request.operation = serde_json::from_value(operation.clone()).unwrap();
+        }
+        run
+    };
+    let run = reports("api", Some(1));
+    assert_eq!(run.against(&baseline()), "failed services-recover");
+    assert_eq!(run.against(&run), "passed");
+    assert_eq!(reports("api", None).verdict(), "passed");
+    assert_eq!(reports("api#1", Some(1)).verdict(), "passed");
+}
+
+#[test]
+fn time_without_requests_is_not_quiet() {
+    let mut run = Case::with_kill(60);
+    run.record.requests.truncate(7);
+    assert_eq!(run.left_s(), 30);
+}
+
+#[test]
+fn crash_loop_fails_without_a_baseline() {
+    let looping = |run: Case| (9..175).step_by(9).fold(run, |run, at_s| run.restart(at_s, 1));
+    assert_eq!(looping(Case::with_kill(190)).verdict(), "failed services-recover");
+    assert_eq!(looping(Case::new(190)).verdict(), "failed services-recover");
+    assert_eq!(looping(Case::with_kill(190).rule("a*", ExitRule::Allowed)).verdict(), "passed");
+}
+
+#[test]
+fn restart_backoff_extends_the_deadline_up_to_its_maximum() {
+    let waits = |until_s| Case::with_kill(230).exit("api", 6, 1, true).start("api", until_s);
+    assert_eq!(waits(70).errors(6..190).verdict(), "passed");
+    assert_eq!(waits(70).errors(6..191).against(&baseline()), "failed services-recover");
+    assert_eq!(waits(201).against(&baseline()), "failed services-recover");
+}
+
+#[test]
+fn container_may_stop_only_without_an_error_and_as_in_the_baseline() {
+    let stops = |at_s, status| Case::with_kill(60).exit("api", at_s, status, false);
+    assert_eq!(stops(2, 0).verdict(), "passed");
+    assert_eq!(stops(2, 1).verdict(), "failed services-recover");
+    assert_eq!(stops(6, 0).left_s(), 0);
+    assert_eq!(stops(6, 0).against(&baseline()), "failed services-recover");
+    assert_eq!(stops(6, 0).against(&baseline().exit("api", 100, 0, false)), "passed");
+    let unhealthy = Case::with_kill(170).state("api", 6, false, false);
+    assert_eq!(unhealthy.against(&baseline()), "failed services-recover");
+}
+
+#[test]
+fn permanent_fault_exempts_its_target_the_clients_and_health_checks() {
+    let run = Case::new(60).step("db", 5, ProcessAction::Kill).exit("db", 5, 137, false);
+    let run = run.errors(5..60).state("api", 6, false, false);
+    assert_eq!(run.verdict(), "passed");
+    assert_eq!(run.clone().exit("api", 8, 1, true).verdict(), "passed");
+    assert_eq!(run.exit("api", 7, 1, false).verdict(), "failed services-recover");
+    let restarted = Case::with_kill(170).state("db", 8, false, false);
+    assert_eq!(restarted.against(&baseline()), "failed services-recover");
+    let paused = Case::new(170).step("db", 5, ProcessAction::Pause).errors(5..170);
+    assert_eq!(paused.against(&baseline()), "passed");
+    let resumed = paused.step("db", 8, ProcessAction::Unpause);
+    assert_eq!(resumed.against(&baseline()), "failed services-recover");
+    let scaled = Case::new(170).step("api", 5, Fault::Scale(3)).exit("api", 7, 1, false);
+    assert_eq!(scaled.verdict(), "failed services-recover");
+    let unpowered = Case::new(170).step("db", 5, Fault::PowerOff).errors(5..170);
+    assert_eq!(unpowered.step("db", 8, ProcessAction::Unpause).against(&baseline()), "passed");
+    let partitioned = Case::new(170).step("db", 5, LinkFault::Cut).errors(5..170);
+    assert_eq!(partitioned.against(&baseline()), "failed services-recover");
+}
+
+#[test]
+fn exit_after_ten_seconds_fails_if_it_needs_no_fault() {
+    assert_eq!(Case::new(60).restart(9, 1).verdict(), "passed");
+    assert_eq!(Case::new(60).restart(10, 1).verdict(), "failed no-unexpected-exit");
+    assert_eq!(Case::new(60).restart(10, 0).verdict(), "passed");
+    let probed = Case::new(60).event("api", 12, Event::Unhealthy).restart(12, 0);
+    assert_eq!(probed.verdict(), "failed no-unexpected-exit");
+    let run = Case::with_kill(60).restart(12, 1);
+    assert_eq!(run.verdict(), "needs Baseline");
+    assert_eq!(run.against(&baseline()), "passed");
+    assert_eq!(run.against(&baseline().restart(3, 1)), "passed");
+    assert_eq!(run.against(&baseline().restart(90, 1)), "failed no-unexpected-exit");
+    assert_eq!(run.declared("set", Some(false)).verdict(), "failed");
+}
+
+#[test]
+fn longest_pattern_of_exits_applies() {
+    let run = Case::with_kill(60).restart(12, 0).rule("*", ExitRule::Never);
+    assert_eq!(run.verdict(), "failed no-unexpected-exit");
+    assert_eq!(run.rule("api", ExitRule::Allowed).verdict(), "passed");
+}
+
+#[test]
+fn other_exits_are_listed_with_their_last_output() {
+    let mut run = Case::with_kill(60).restart(6, 1).restart(9, 2);
+    run.record.log.lines.push(Line::new(9 * S, "api", "error: connection refused"));
+    apply(&run.rules, &mut run.record, Err).unwrap();
+    let expected =
+        "api exited with status 2 at 9.000 s, the last of 2 exits: error: connection refused";
+    assert_eq!(run.record.summary.exits, [expected]);
+}
+
+#[test]
+fn system_that_never_serves_is_inconclusive() {
+    let never = baseline().errors(0..170);
+    assert_eq!(never.verdict(), "inconclusive system-serves");
+    assert_eq!(Case::with_kill(170).errors(0..170).against(&never), "inconclusive system-serves");
+}
+
+#[test]
+fn checks_that_pass_in_the_negative_control_are_inconclusive() {
+    let mut run = Case::new(20).declared("tests", Some(true));
+    run.rules.negative_control = vec!["api".to_owned()];
+    assert_eq!(run.verdict(), "needs Negative");
+    assert_eq!(run.clone().declared("other", None).verdict(), "inconclusive");
+    assert_eq!(run.against(&run), "inconclusive checks-can-fail");
+    assert_eq!(run.against(&Case::new(20).declared("tests", Some(false))), "passed");
+    assert_eq!(run.against(&Case::new(20).declared("tests", None)), "passed");
+
+    let (mut control, name) = (run.clone(), "an order is paid".to_owned());
+    let run = run.declared(&name, Some(true));
+    let (kind, detail) = (PropertyKind::Sometimes, String::new());
+    control.record.summary.unmet.push(UnmetProperty { name, kind, location: None, detail });
+    assert_eq!(run.against(&control), "passed");
+}
+
+#[test]
+fn failure_after_an_unsupported_syscall_needs_a_baseline_that_works_with_it() {
+    use RejectionKind::{Probed, Unsupported};
+    let fails = |run: Case, kind| run.syscall(kind).declared("set", Some(false));
+    assert_eq!(Case::new(20).syscall(Unsupported).verdict(), "passed");
+    assert_eq!(fails(Case::new(20), Unsupported).verdict(), "inconclusive");
+    assert_eq!(fails(Case::new(20), Probed).verdict(), "failed");
+    let run = fails(Case::with_kill(60), Unsupported);
+    assert_eq!(run.against(&baseline()), "inconclusive");
+    assert_eq!(run.against(&baseline().syscall(Unsupported)), "failed");
+    assert_eq!(run.against(&fails(baseline(), Unsupported)), "inconclusive");
+}
+
+#[test]
+fn only_a_failure_on_an_overloaded_machine_is_inconclusive() {
+    let mut run = Case::new(20);
+    run.record.overload = Some("overloaded".to_owned());
+    assert_eq!(run.verdict(), "passed");
+    assert_eq!(run.clone().declared("set", Some(false)).verdict(), "inconclusive");
+    let mut baseline = baseline().errors([150]);
+    baseline.record.overload = run.record.overload;
+    assert_eq!(Case::with_kill(170).errors(5..170).against(&baseline), "inconclusive");
+}
+
+#[test]
+fn saved_record_can_be_decided_again_with_other_rules() {
+    let Case { rules, mut record } = Case::new(60).restart(10, 1);
+    apply(&rules, &mut record, Err).unwrap();
+    let record = serde_json::from_str(&serde_json::to_string(&record).unwrap()).unwrap();
+    let saved = Case { rules, record };
+    assert_eq!(saved.verdict(), "failed no-unexpected-exit");
+    assert_eq!(saved.rule("api", ExitRule::Allowed).verdict(), "passed");
+}

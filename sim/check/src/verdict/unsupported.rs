@@ -1,0 +1,38 @@
+//! Finds what may have made a run or its baseline fail, and would not occur in production: a syscall that Squall does
+//! not support, or an overloaded machine.
+
+use std::collections::BTreeSet;
+
+use squall_record::{RejectedSyscall, RejectionKind};
+
+use super::{Control, Run, control};
+
+/// Returns the possible causes, which make the run inconclusive, and notes on other rejected syscalls.
+/// The error is a control that is needed to decide.
+pub(super) fn possible_causes(
+    run: &Run<'_>,
+    has_failed: bool,
+) -> Result<(Vec<String>, Vec<String>), Control> {
+    let mut causes = Vec::from_iter(run.record.overload.clone().filter(|_| has_failed));
+    let interference = run.controls.baseline.as_ref().and_then(|it| it.interference.as_ref());
+    causes.extend(interference.map(|what| format!("in the baseline, {what}")));
+    let (mut notes, mut seen, serves) = (Vec::new(), BTreeSet::new(), control::serves(run));
+    for call in run.record.rejected_syscalls.iter().filter(|it| seen.insert(identity(run, it))) {
+        let is_cause = match (call.kind, &run.controls.baseline) {
+            (RejectionKind::Probed | RejectionKind::Denied, _) if serves => continue,
+            (RejectionKind::Denied, _) => false,
+            _ if !has_failed => false,
+            _ if run.first_fault_us.is_none() => true,
+            (_, Some(baseline)) => !baseline.tolerated_syscalls.contains(&identity(run, call)),
+            (_, None) => return Err(Control::Baseline),
+        };
+        let list = if is_cause { &mut causes } else { &mut notes };
+        list.push(format!("{}: {}", call.container, call.what));
+    }
+    Ok((causes, notes))
+}
+
+/// Identifies a call across the replicas of a service, and across runs.
+pub(super) fn identity(run: &Run<'_>, call: &RejectedSyscall) -> String {
+    format!("{}: {}", run.pods.service(call.container.as_str()), call.what)
+}

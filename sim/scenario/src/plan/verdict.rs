@@ -1,0 +1,87 @@
+//! Derives the rules of the verdict, and the controls, from a plan.
+
+use std::sync::Arc;
+
+use squall_check::verdict::{ClientRules, Control, Rules};
+use squall_container::SKIPPED;
+
+use super::{OutlineUnit, ScenarioPlan};
+use crate::file::client::StatusRange;
+use crate::file::load::final_paces;
+use crate::file::{Located, Scenario};
+use crate::timeline::Timeline;
+
+impl Scenario {
+    /// Returns the settings that affect the verdict, without the defaults that depend on the system.
+    pub fn rules(&self) -> Rules {
+        let clients = self.clients.iter().zip(final_paces(self)).map(|(client, pace)| {
+            let is_ignored =
+                |status: &u16| StatusRange::any_contains(&client.ignore_status, *status);
+            ClientRules {
+                name: client.name.value.clone(),
+                is_on_at_end: pace.is_some(),
+                ignored_statuses: (100..600).filter(is_ignored).collect(),
+            }
+        });
+        Rules {
+            recovery: self.recovery,
+            exits: self.exits.iter().map(|(name, rule)| (name.value.clone(), *rule)).collect(),
+            no_crash: self.default_properties.no_crash,
+            no_oom_kill: self.default_properties.no_oom_kill,
+            clients: clients.collect(),
+            negative_control: self
+                .negative_control
+                .iter()
+                .flatten()
+                .map(|it| it.value.clone())
+                .collect(),
+            lacks_workload: self.is_generated() && !self.has_own_checks() && !self.provides_sdk(),
+            lists_passes: self.provides_sdk(),
+        }
+    }
+
+    /// Returns true if something other than commands and logs can be checked.
+    fn has_own_checks(&self) -> bool {
+        !self.clients.is_empty() || !self.invariants.is_empty() || self.has_library_checks
+    }
+}
+
+impl ScenarioPlan {
+    /// Returns the settings that affect the verdict.
+    pub fn rules(&self) -> Rules {
+        let mut rules = self.scenario.rules();
+        rules.lacks_workload &= self.workloads.is_empty();
+        if self.scenario.negative_control.is_none() && !self.scenario.has_own_checks() {
+            rules.negative_control = self.services_without_commands();
+        }
+        rules
+    }
+
+    /// Returns the plan of a control: the same scenario without faults.
+    #[must_use]
+    pub fn control(&self, control: Control) -> Self {
+        let mut scenario = Scenario { control: Some(control), ..Scenario::clone(&self.scenario) };
+        scenario.remove_faults();
+        let stopped = self.rules().negative_control.into_iter();
+        scenario.negative_control = Some(stopped.map(Into::into).collect());
+        // These keys belong to one seed, and a control has its own.
+        (scenario.seed, scenario.system.preemptions) = (None, None);
+        let (timeline, scenario) = (Arc::new(Timeline::new(&scenario)), Arc::new(scenario));
+        Self { scenario, timeline, branch: None, ..self.clone() }
+    }
+
+    /// Returns the services that the user's commands test. Empty if there are no such commands.
+    fn services_without_commands(&self) -> Vec<String> {
+        let scenario = &self.scenario;
+        let drivers = scenario.exec_commands().filter(|exec| exec.driver.is_some());
+        let commands = scenario.workloads().chain(drivers).chain(scenario.property_commands());
+        let hosts: Vec<&Located<String>> = commands.map(|exec| &exec.target).collect();
+        let is_under_test = |unit: &&OutlineUnit| {
+            !hosts.is_empty()
+                && !hosts.iter().any(|host| host.value == unit.name || unit.pods.contains(host))
+                && !unit.is_job
+                && unit.programs.iter().any(|program| program != SKIPPED)
+        };
+        self.outline.units.iter().filter(is_under_test).map(|unit| unit.name.clone()).collect()
+    }
+}
