@@ -56,10 +56,6 @@ impl Engine {
             PacketBody::Udp { .. } => (TcpFlags::default(), true),
             PacketBody::Tcp(segment) => (segment.flags, !segment.data.is_empty()),
         };
-        if is_lost {
-            self.record_contact(from, to, ContactKind::Lost);
-            self.record_contact(to, from, ContactKind::Lost);
-        }
         if is_undelivered {
             self.record_contact(from, to, ContactKind::Failure);
         } else if matches!(packet.body, PacketBody::Arp(_)) {
@@ -69,25 +65,16 @@ impl Engine {
         let is_refusal = flags.rst || matches!(packet.body, PacketBody::PortUnreachable);
         if is_lost || is_refusal || (flags.fin && self.hosts[from].process.is_none()) {
             self.record_contact(to, from, ContactKind::Failure);
-        } else if flags.fin && is_to_client {
-            self.record_contact(to, from, ContactKind::Closed);
-        }
-        if flags.rst
-            && !is_lost
-            && self.hosts[from].kernel.lock().is_wrong_port(packet.source.port())
-        {
-            self.record_contact(to, from, ContactKind::WrongPort);
         }
         if (flags.syn && !flags.ack) || (has_data && !is_to_client) {
             self.record_contact(from, to, ContactKind::Request);
-        } else if has_data && !is_undelivered {
-            self.record_contact(from, to, ContactKind::Served);
-            if let PacketOutcome::Arrives { at_ns } | PacketOutcome::Duplicated { at_ns, .. } =
-                outcome
-            {
-                let at = self.elapsed() + Duration::from_nanos(at_ns - self.now_ns);
-                self.control.contacts.record(to, from, ContactKind::Response, at);
-            }
+        } else if let PacketOutcome::Arrives { at_ns } | PacketOutcome::Duplicated { at_ns, .. } =
+            outcome
+            && has_data
+            && !is_undelivered
+        {
+            let at = self.elapsed() + Duration::from_nanos(at_ns - self.now_ns);
+            self.control.contacts.record(to, from, ContactKind::Response, at);
         }
     }
 }

@@ -160,8 +160,7 @@ impl Engine {
     }
 
     pub(crate) fn observe_process(&mut self, id: HostId, event: ProcessEvent) {
-        let at = self.elapsed();
-        (self.process_observer)(at, id, &self.hosts[id].name, event);
+        (self.process_observer)(id, event);
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
@@ -204,14 +203,8 @@ impl Engine {
 
     /// Returns the ports that received connection attempts but never had a listener.
     pub(crate) fn wrong_ports(&self) -> Vec<WrongPort> {
-        let owners = || self.hosts.iter().filter(|host| host.joined.is_none());
-        let mut all =
-            Vec::from_iter(owners().flat_map(|host| host.kernel.lock().wrong_ports(&host.name)));
-        for wrong in &mut all {
-            let listening = owners().filter(|host| host.kernel.lock().has_listened_on(wrong.port));
-            wrong.listening_hosts = listening.map(|host| host.name.to_string()).collect();
-        }
-        all
+        let owners = self.hosts.iter().filter(|host| host.joined.is_none());
+        owners.flat_map(|host| host.kernel.lock().wrong_ports(&host.name)).collect()
     }
 
     /// Drops every process, so that no task outlives the simulation.
@@ -446,13 +439,9 @@ impl Engine {
         let timer_ns = timer_ns
             .filter(|at_ns| host.timer_at_ns.is_none_or(|scheduled_ns| scheduled_ns > *at_ns));
         let listeners = std::mem::take(&mut kernel.io.listeners);
-        let has_unlistened = std::mem::take(&mut kernel.io.has_unlistened);
         let unrouted = std::mem::take(&mut kernel.io.unrouted);
         drop(kernel);
         host.timer_at_ns = timer_ns.or(host.timer_at_ns);
-        if has_unlistened {
-            self.record_contact(id, id, ContactKind::Unlisten);
-        }
         for listener in listeners {
             self.record_contact(id, HostId(listener), ContactKind::Listen);
         }

@@ -49,9 +49,8 @@ pub enum LineStream {
 /// yielded.
 pub type LineObserver = Box<dyn FnMut(&str, ProcessLine) + Send>;
 
-/// A callback that receives the start and exit of each process, in order with the lines: the time
-/// since the start of the run, the host and its name, and the event.
-pub type ProcessObserver = Box<dyn FnMut(std::time::Duration, HostId, &str, ProcessEvent) + Send>;
+/// A callback that receives the start and exit of each process, in order with the lines.
+pub type ProcessObserver = Box<dyn FnMut(HostId, ProcessEvent) + Send>;
 
 /// Lines not yet added to the trace. Their timestamps are virtual time since the epoch, without
 /// clock skew.

@@ -77,7 +77,7 @@ impl Default for Config {
             virtual_limit: Duration::from_secs(24 * 3_600),
             stall_limit: Duration::from_secs(60),
             reader: Box::new(|_, _| ()),
-            process_observer: Box::new(|_, _, _, _| ()),
+            process_observer: Box::new(|_, _| ()),
             trace: None,
             observer: None,
             tap: None,

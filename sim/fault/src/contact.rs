@@ -10,22 +10,11 @@ pub enum ContactKind {
     Request,
     /// It received data on a connection that it had opened, or a datagram on an ephemeral port.
     Response,
-    /// It sent data to an ephemeral port of the peer.
-    Served,
-    /// The peer closed a connection that the host had opened.
-    Closed,
-    /// Their link lost a packet. A `Failure` is recorded at the same time.
-    Lost,
     /// A packet between them was dropped, a datagram was refused, a connection was refused, reset
     /// or closed by the exit of the peer, or the peer's name did not resolve.
     Failure,
-    /// The peer refused a TCP connection to a port on which it had not listened yet. It sorts
-    /// after the `Failure` that is recorded at the same time.
-    WrongPort,
     /// Both mount the same shared volume.
     SharedVolume,
-    /// Its last listening TCP socket was closed. The peer is the host itself.
-    Unlisten,
     /// It began to listen on a TCP port. The peer is the listening container of the host.
     Listen,
 }

@@ -44,52 +44,6 @@ impl ScenarioPlan {
         }
     }
 
-    /// Returns the ports that the manifests declare for a Compose service, or for one `container`
-    /// of a workload. Idle and skipped containers have none.
-    pub fn declared_ports(&self, name: &str, container: Option<&str>) -> Vec<u16> {
-        match &self.cluster {
-            PlannedSystem::Compose(system) => {
-                let services = system.services.iter().filter(|one| {
-                    one.name == name
-                        && !is_idle(&one.launch.args)
-                        && !one.implementation.is_skipped()
-                });
-                let ports = services.flat_map(|one| {
-                    let published = one.ports.iter().map(|port| port.value.target);
-                    published.chain(one.exposed.iter().map(|port| port.value))
-                });
-                ports.collect()
-            }
-            PlannedSystem::Kubernetes(system, _) => {
-                let workloads = system.workloads.iter().filter(|one| one.name == name);
-                let containers = workloads.flat_map(|one| &one.template.containers).filter(|one| {
-                    container == Some(one.name.as_str())
-                        && !is_idle(&one.args)
-                        && !one.implementation.is_skipped()
-                });
-                containers.flat_map(|one| &one.ports).map(|(_, port)| *port).collect()
-            }
-        }
-    }
-
-    /// Returns true if the commands of the service or workload `name` only keep it running.
-    pub fn is_idle(&self, name: &str) -> bool {
-        match &self.cluster {
-            PlannedSystem::Compose(system) => {
-                system.services.iter().filter(|one| one.name == name).any(|one| {
-                    // An image's entrypoint precedes the command, and may start a server.
-                    let has_ports = !one.ports.is_empty() || !one.exposed.is_empty();
-                    is_idle(&one.launch.args)
-                        || (!has_ports && is_idle(&command_line(one.as_written())))
-                })
-            }
-            PlannedSystem::Kubernetes(system, _) => {
-                let mut workloads = system.workloads.iter().filter(|one| one.name == name);
-                workloads.any(|one| one.template.containers.iter().all(|it| is_idle(&it.args)))
-            }
-        }
-    }
-
     /// Returns true if the Compose service `name` is named like a test suite and may exit.
     pub fn is_test_suite(&self, name: &str) -> bool {
         let mut words = name.split(['-', '_', '.']);

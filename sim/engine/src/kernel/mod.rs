@@ -65,8 +65,6 @@ pub(crate) struct StackOutput {
     pub(crate) received: Option<Vec<(SocketId, ReceivedData)>>,
     /// The hosts whose processes have begun to listen on a port.
     pub(crate) listeners: Vec<u32>,
-    /// True if the last listening socket has been closed.
-    pub(crate) has_unlistened: bool,
     /// The former destinations of the routes that processes used while they had none.
     pub(crate) unrouted: Vec<SocketAddr>,
 }

@@ -37,24 +37,11 @@ pub struct WrongPort {
     pub times: u64,
     /// The addresses on which the host's processes have listened.
     pub listens: Vec<SocketAddr>,
-    /// Whether one of the refused connections was to `localhost`.
-    pub is_on_localhost: bool,
-    /// The hosts that have listened on this port, on any address.
-    pub listening_hosts: Vec<String>,
 }
 
 impl Kernel {
-    pub(crate) fn has_listened_on(&self, port: u16) -> bool {
-        self.port_history.listened.iter().any(|at| at.port() == port)
-    }
-
-    /// Returns true if `port` has refused a connection and has never had a listener.
-    pub(crate) fn is_wrong_port(&self, port: u16) -> bool {
-        !self.has_listened_on(port) && self.port_history.refused.keys().any(|at| at.port() == port)
-    }
-
     /// Returns the ports that refused connections and never had a listener on the requested
-    /// address. The caller adds [`WrongPort::listening_hosts`].
+    /// address.
     pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {
         let PortHistory { listened, refused, wrong_family } = &self.port_history;
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
@@ -66,19 +53,15 @@ impl Kernel {
                 || has_listened(any)
                 || may_be_ipv6 && has_listened(LOCALHOST_V6.into())
         };
-        let mut ports: BTreeMap<u16, (u64, bool)> = BTreeMap::new();
+        let mut ports: BTreeMap<u16, u64> = BTreeMap::new();
         for (at, times) in refused.iter().filter(|(at, _)| !had_listener(at)) {
-            let (total, is_on_localhost) = ports.entry(at.port()).or_default();
-            *total += times;
-            *is_on_localhost |= at.ip() == Ipv4Addr::LOCALHOST || at.ip() == LOCALHOST_V6;
+            *ports.entry(at.port()).or_default() += times;
         }
-        let wrong = ports.into_iter().map(|(port, (times, is_on_localhost))| WrongPort {
+        let wrong = ports.into_iter().map(|(port, times)| WrongPort {
             host: host.to_owned(),
             port,
             times,
             listens: listened.iter().copied().collect(),
-            is_on_localhost,
-            listening_hosts: Vec::new(),
         });
         wrong.collect()
     }

@@ -152,10 +152,7 @@ impl Kernel {
             Some(KernelSocket::Udp(socket)) if socket.id == id => self.close_udp(id),
             Some(KernelSocket::Listener(listener)) if listener.id == id => {
                 self.listeners.remove(&(listener.local.port(), id.serial));
-                let was_listening = self.is_listening(id);
                 self.sockets.remove(id.slot);
-                self.io.has_unlistened |=
-                    was_listening && !self.listeners.values().any(|id| self.is_listening(*id));
                 self.reset_unaccepted(id);
             }
             _ => {}

@@ -98,8 +98,7 @@ impl ContactLog {
         let shared =
             shared.map(|hosts| ((hosts[0], ContactKind::SharedVolume), self.control.now()));
         for ((peer, kind), at) in self.control.contacts.latest(host).into_iter().chain(shared) {
-            let is_single = matches!(kind, ContactKind::Listen | ContactKind::Unlisten)
-                || self.servers.contains(&peer);
+            let is_single = kind == ContactKind::Listen || self.servers.contains(&peer);
             let single = self.hosts.name(peer).filter(|_| is_single);
             let users = self.users.get(&peer).filter(|_| !is_single);
             for peer in single.iter().chain(users.into_iter().flatten()) {

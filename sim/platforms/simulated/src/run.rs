@@ -245,9 +245,7 @@ impl RunObservers {
             tap: self.calls.as_ref().map(CallTracker::tap),
             preemptions: self.preemptions.clone(),
             reader: Box::new(move |host, line| for_lines.record_line(host, &line)),
-            process_observer: Box::new(move |_, host, _, event| {
-                journal.record_process(host, event)
-            }),
+            process_observer: Box::new(move |host, event| journal.record_process(host, event)),
         })
     }
 
