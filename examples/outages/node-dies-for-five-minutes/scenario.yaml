@@ -25,6 +25,9 @@ phases:
     steps: [power_off: a]
     expect: {longest_outage: < 2m}
 
+# The pod may already be on node a when b is drained.
+allow_ineffective_faults: true
+
 expected: {failures: [longest outage in "node a is down"]}
 
 variants:

@@ -21,7 +21,7 @@ phases:
 
 exits: {api: never}
 
-expected: {failures: [success in "the database is back", no-unexpected-exit]}
+expected: {failures: [success in "the database is back", no-unexpected-exit, services-recover]}
 
 variants:
   fixed:

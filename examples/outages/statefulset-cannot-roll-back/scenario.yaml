@@ -26,7 +26,7 @@ phases:
     wait: {rollout: store, within: 60s}
     steps: [set_image: {store: 'example.com/store:v1'}]
 
-expected: {failures: [rollout of store in "the old version again", services-recover]}
+expected: {failures: [rollout of store in "the old version again"]}
 
 variants:
   fixed:
