@@ -309,7 +309,7 @@ phases:
   - phase: restart
     for: 4s
     steps:
-      - exec: {target: box, command: '! grep -q squall.init /proc/1/environ'}
+      - exec: {target: box, command: [sh, -c, '! grep -q squall.init /proc/1/environ']}
       - {at: 1s, restart: box}
 ";
     let files = [("docker-compose.yml", compose), ("scenario.yaml", scenario)];
