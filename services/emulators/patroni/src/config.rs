@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use squall_etcd_client::EtcdEndpoints;
 use squall_host::ProgramInfo;
-use squall_yaml::unsupported;
+use squall_yaml::{SupportedValue, unsupported};
 
 pub use self::address::ListenAddresses;
 use self::values::{
@@ -240,8 +240,8 @@ pub struct RoleLogin {
 
 #[derive(Clone, Deserialize)]
 struct Watchdog {
-    #[serde(default, rename = "mode", deserialize_with = "plain::<Option<Watch>, _>")]
-    _mode: Option<()>,
+    #[serde(default, rename = "mode")]
+    _mode: Option<SupportedValue<Watch>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]

@@ -63,20 +63,8 @@ pub enum DiagnosticKind {
         /// The valid key with the closest spelling, if any is close enough.
         similar: Option<&'static str>,
     },
-    /// Like [`Self::UnknownKey`], but in a Kubernetes object.
-    UnknownField {
-        /// The valid field with the closest spelling, if any is close enough.
-        similar: Option<&'static str>,
-    },
-    /// A mapping lacks a required key.
-    MissingKey {
-        /// The required key.
-        key: &'static str,
-    },
     /// A mapping has none of the keys that select a variant of its type.
     MissingVariant,
-    /// A value does not have the expected type or format.
-    Mismatch,
     /// A scalar was rejected with a message specific to its type.
     InvalidValue {
         /// The scalar's text. It may contain a secret, so masking a diagnostic clears it.

@@ -73,7 +73,8 @@ pub use problems::{FileProblems, InvalidValue, read, suggestion};
 pub use read::read_strictly;
 pub use schema::schema;
 pub use shapes::{
-    Either, Located, MergedFields, OrderedMap, SingleOrMany, UnsupportedKey, WithoutEffect,
+    Either, Located, MergedFields, OrderedMap, SingleOrMany, SupportedValue, UnsupportedKey,
+    WithoutEffect,
 };
 pub use squall_diagnostic::{KeyPath, nearest};
 pub use tree::{YamlKey, YamlNode, YamlValue};
@@ -83,9 +84,9 @@ pub use write::{UnwritableValue, changes, tree, write};
 #[doc(hidden)]
 pub mod private {
     pub use schemars::{JsonSchema, Schema, SchemaGenerator};
-    pub use serde::de::Error;
     pub use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
     pub use crate::scalar::read_scalar;
     pub use crate::schema::scalar_schema;
+    pub use crate::shapes::reject;
 }

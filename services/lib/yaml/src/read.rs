@@ -301,6 +301,9 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
     ) -> Result<V::Value, YamlReadError> {
         match self.parts(name, &RefCell::default()) {
             Some(parts) => visitor.visit_seq(parts),
+            None if name == shapes::SUPPORTED => {
+                visitor.visit_newtype_struct(self).map_err(YamlReadError::into_unsupported)
+            }
             None => visitor.visit_newtype_struct(self),
         }
     }

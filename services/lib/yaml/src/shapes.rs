@@ -13,6 +13,7 @@ use serde::ser::{Serialize, SerializeTupleStruct, Serializer};
 pub(crate) const LOCATED: &str = "squall_yaml::Located";
 pub(crate) const MANY: &str = "squall_yaml::Many";
 pub(crate) const EITHER: &str = "squall_yaml::Either";
+pub(crate) const SUPPORTED: &str = "squall_yaml::SupportedValue";
 pub(crate) const WITH: &str = "squall_yaml::With";
 pub(crate) const WITHOUT_EFFECT: &str = "squall_yaml::WithoutEffect";
 
@@ -78,6 +79,12 @@ impl<K, V> Default for OrderedMap<K, V> {
     }
 }
 
+/// A value of which `T` accepts only the supported forms. A custom error of `T` is the reason why the
+/// input is not supported.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename = "squall_yaml::SupportedValue")]
+pub struct SupportedValue<T>(pub T);
+
 /// A key that is valid in the format but unsupported, so using it is an error. Several keys can
 /// share a field with `#[serde(rename = "one", alias = "other")]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -107,13 +114,34 @@ macro_rules! unsupported {
 
         impl<'de> $crate::private::Deserialize<'de> for $name {
             fn deserialize<D: $crate::private::Deserializer<'de>>(
-                _: D,
+                deserializer: D,
             ) -> ::std::result::Result<Self, D::Error> {
-                let message = ::std::concat!("not supported: ", $why $(, "\n", $help)?);
-                Err($crate::private::Error::custom(message))
+                $crate::private::reject(deserializer, ::std::concat!($why $(, "\n", $help)?))
             }
         }
     )+};
+}
+
+/// Returns the error for an unsupported key. Further lines of `reason` are help.
+pub fn reject<'de, D: Deserializer<'de>, T>(
+    deserializer: D,
+    reason: &'static str,
+) -> Result<T, D::Error> {
+    struct Rejection<T>(&'static str, PhantomData<T>);
+
+    impl<'de, T> Visitor<'de> for Rejection<T> {
+        type Value = T;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("no value")
+        }
+
+        fn visit_newtype_struct<D: Deserializer<'de>>(self, _: D) -> Result<T, D::Error> {
+            Err(D::Error::custom(self.0))
+        }
+    }
+
+    deserializer.deserialize_newtype_struct(SUPPORTED, Rejection(reason, PhantomData))
 }
 
 /// A wrapper type such as [`Located`] or [`Either`]. The deserializer recognizes it by name and

@@ -126,9 +126,10 @@ values! {
         }
     };
     /// A watchdog mode. `required` is rejected because the emulator has no watchdog.
+    #[derive(Clone)]
     Watch(()), "a mode", "automatic", |text| match text {
         "off" | "false" | "automatic" => Ok(()),
-        "required" => Err("not supported: the emulator has no watchdog".to_owned()),
+        "required" => Err("the emulator has no watchdog".to_owned()),
         _ => Err("expected `off`, `automatic` or `required`".to_owned()),
     };
     /// The etcd key prefix that precedes the cluster name (`scope`), with leading and trailing

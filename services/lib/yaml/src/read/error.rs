@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::de::{Expected, Unexpected};
-use squall_diagnostic::KeyPath;
+use squall_diagnostic::{DiagnosticKind, KeyPath};
 
 use super::NodeReader;
 use super::notes::WithdrawnNotes;
@@ -19,8 +19,7 @@ pub(super) enum ErrorReason {
     Message {
         message: String,
         help: Option<String>,
-        /// The rejected scalar, if the error is about one.
-        value: Option<String>,
+        kind: DiagnosticKind,
     },
     Mismatch {
         expected: String,
@@ -50,7 +49,7 @@ impl YamlReadError {
     }
 
     pub(super) fn from_message(message: String) -> Self {
-        Self::new(ErrorReason::Message { message, help: None, value: None })
+        Self::new(ErrorReason::Message { message, help: None, kind: DiagnosticKind::Other })
     }
 
     pub(super) fn mismatch(node: &YamlNode, expected: &str) -> Self {
@@ -70,13 +69,22 @@ impl YamlReadError {
             None => format!("write {}", one_of(known)),
         };
         let message = format!("`{text}` is not a valid value");
-        Self::new(ErrorReason::Message { message, help: Some(help), value: Some(text.to_owned()) })
+        let kind = DiagnosticKind::InvalidValue { value: text.to_owned() };
+        Self::new(ErrorReason::Message { message, help: Some(help), kind })
     }
 
     /// Sets the rejected scalar of a custom error.
     pub(super) fn with_value(mut self, text: &str) -> Self {
-        if let ErrorReason::Message { value, .. } = &mut self.0.0 {
-            *value = Some(text.to_owned());
+        if let ErrorReason::Message { kind, .. } = &mut self.0.0 {
+            *kind = DiagnosticKind::InvalidValue { value: text.to_owned() };
+        }
+        self
+    }
+
+    /// Makes a custom error the reason why the input is not supported.
+    pub(super) fn into_unsupported(mut self) -> Self {
+        if let ErrorReason::Message { message, kind, .. } = &mut self.0.0 {
+            (*message, *kind) = (format!("not supported: {message}"), DiagnosticKind::Unsupported);
         }
         self
     }
@@ -110,7 +118,7 @@ impl YamlReadError {
             ErrorReason::Missing(field) => ErrorReason::Message {
                 message: format!("`{word}` needs `{field}`"),
                 help: Some(format!("write `{word}: {{{field}: …}}`")),
-                value: None,
+                kind: DiagnosticKind::Other,
             },
             what => what,
         })
@@ -207,7 +215,7 @@ impl serde::de::Error for YamlReadError {
             Some((message, help)) => (message.to_owned(), Some(help.to_owned())),
             None => (message, None),
         };
-        Self::new(ErrorReason::Message { message, help, value: None })
+        Self::new(ErrorReason::Message { message, help, kind: DiagnosticKind::Other })
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {

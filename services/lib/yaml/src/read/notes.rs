@@ -9,9 +9,6 @@ use super::NodeReader;
 use super::error::{ErrorReason, YamlReadError, one_of};
 use crate::tree::YamlNode;
 
-/// The prefix of messages from types defined with [`unsupported!`](crate::unsupported).
-const UNSUPPORTED: &str = "not supported: ";
-
 pub(crate) struct ReadNotes<'a> {
     file: &'a Arc<str>,
     subject: &'a str,
@@ -112,7 +109,7 @@ impl<'a> ReadNotes<'a> {
     ) {
         let (kind, message) = if self.is_strict {
             // kubectl's message.
-            (DiagnosticKind::UnknownField { similar }, "unknown field")
+            (DiagnosticKind::Other, "unknown field")
         } else {
             (DiagnosticKind::UnknownKey { similar }, "unknown key")
         };
@@ -153,23 +150,14 @@ impl ErrorReason {
     /// Returns a diagnostic without a location, or `None` if the error is not to be reported.
     fn into_diagnostic(self) -> Option<Diagnostic> {
         let (kind, message, help) = match self {
-            // serde's custom errors carry only text.
-            Self::Message { message, help, .. } if message.starts_with(UNSUPPORTED) => {
-                (DiagnosticKind::Unsupported, message, help)
-            }
-            Self::Message { message, help, value: Some(value) } => {
-                (DiagnosticKind::InvalidValue { value }, message, help)
-            }
-            Self::Message { message, help, value: None } => (DiagnosticKind::Other, message, help),
+            Self::Message { message, help, kind } => (kind, message, help),
             Self::Mismatch { expected, found } => {
                 let is_bare =
                     expected == "a string" && !found.starts_with("a ") && found != "nothing";
                 let help = is_bare.then(|| "put it in quotes".to_owned());
-                (DiagnosticKind::Mismatch, format!("expected {expected}, found {found}"), help)
+                (DiagnosticKind::Other, format!("expected {expected}, found {found}"), help)
             }
-            Self::Missing(key) => {
-                (DiagnosticKind::MissingKey { key }, format!("`{key}` is missing"), None)
-            }
+            Self::Missing(key) => (DiagnosticKind::Other, format!("`{key}` is missing"), None),
             Self::MissingVariant(keys) => {
                 (DiagnosticKind::MissingVariant, format!("{} is missing", one_of(keys)), None)
             }
