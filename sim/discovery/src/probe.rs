@@ -10,10 +10,10 @@ use squall_host::net::Net;
 use squall_inspect::TrafficLog;
 use squall_learn::{ApiDocument, DerivedWorkload, ProbeActivity};
 use squall_record::{Failure, HttpResult, Name};
-use squall_runner::client::redirect_location;
 use squall_runner::evidence::FailedRequest;
 use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
+use squall_workload::client::redirect_location;
 use tokio::time::{Instant, sleep};
 
 use crate::Examples;

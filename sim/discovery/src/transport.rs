@@ -10,9 +10,9 @@ use squall_host::net::Net;
 use squall_inspect::TrafficLog;
 use squall_learn::{ApiTransport, ProbeActivity};
 use squall_record::{Failure, HttpResult};
-use squall_runner::client::send_once;
 use squall_runner::evidence::{FailedRequest, LOG_DELAY};
 use squall_scenario::file::HttpUrl;
+use squall_workload::client::send_once;
 use tokio::time::{Instant, sleep};
 
 use crate::entry::EntryPoint;

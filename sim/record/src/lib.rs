@@ -117,7 +117,7 @@ pub use summary::{
     PlatformKind, Startup, Summary, THE_SYSTEM_STARTS, Verdict,
 };
 pub use test_timing::{TestTimes, TestTiming};
-pub use timed_event::TimedEvent;
+pub use timed_event::{TimedEvent, micros};
 pub use view::PhaseView;
 
 /// Everything recorded during a run.

@@ -60,3 +60,8 @@ impl TimedEvent {
         self.event.cause() == Cause::Repair || self.event.starts_processes()
     }
 }
+
+/// Converts a time to microseconds, the unit of a record. Saturates.
+pub fn micros(time: std::time::Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}

@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use squall_check::requests::is_answered;
 use squall_host::pattern;
-use squall_record::{self as record, HttpResult, Latency, Pods, RequestRecord};
-
-use crate::journal::micros;
+use squall_record::{self as record, HttpResult, Latency, Pods, RequestRecord, micros};
 use squall_scenario::file::{
     ExpectedQuantity, PhaseExpectation, RequestRun, ScenarioPhase, ServingLayer, texts,
 };

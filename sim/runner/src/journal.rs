@@ -16,7 +16,7 @@ use squall_host::Mutex;
 use squall_record::dump::StackDump;
 use squall_record::{
     Event, Line, Log, Name, Pod, RejectedSyscall, RunRecord, Startup, State, StateChange,
-    TargetActivity, TimedEvent,
+    TargetActivity, TimedEvent, micros,
 };
 
 pub(crate) use messages::Reports;
@@ -227,10 +227,6 @@ impl Journal {
 /// Appends to a bounded list, or counts the item as dropped.
 fn push_bounded<T>(list: &mut Vec<T>, max: usize, log: &mut Log, item: T) {
     if list.len() < max { list.push(item) } else { log.dropped += 1 }
-}
-
-pub(crate) fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Appends a note, unless it is a duplicate or the list is full.

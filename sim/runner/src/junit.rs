@@ -9,10 +9,9 @@ use std::ops::Range;
 
 use roxmltree::{Document, Node};
 use squall_host::command::{CommandOutput, WrittenFile};
-use squall_record::TestTimes;
 use squall_record::untrusted::plain_text;
+use squall_record::{TestTimes, micros};
 
-use crate::journal::micros;
 pub(crate) use case::{TestFailure, TestOutcome};
 
 /// The start of both root elements, `testsuite` and `testsuites`.

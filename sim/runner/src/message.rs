@@ -4,6 +4,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use squall_record::{Outcome, PropertyKind, RejectionKind};
+use squall_workload::recorder::OperationEvent;
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Message {
@@ -55,19 +56,6 @@ pub(crate) struct Assertion {
     /// Whether the assertion held, or `None` for a declaration.
     pub(crate) holds: Option<bool>,
     pub(crate) details: Value,
-}
-
-/// The invocation or completion of an operation.
-#[derive(Debug, PartialEq)]
-pub(crate) struct OperationEvent {
-    pub(crate) process: String,
-    /// `None` for an invocation.
-    pub(crate) outcome: Option<Outcome>,
-    pub(crate) f: String,
-    pub(crate) value: Value,
-    pub(crate) key: Value,
-    pub(crate) node: Option<String>,
-    pub(crate) error: Option<String>,
 }
 
 impl Message {

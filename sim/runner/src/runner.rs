@@ -47,25 +47,27 @@ use futures::future::{BoxFuture, join_all};
 use squall_check::verdict::{Check, Control};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
-use squall_record::{Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary};
+use squall_record::{
+    Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary, micros,
+};
+use squall_scenario::file::length::TIMEOUT_SLACK;
+use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
+use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
+use squall_scenario::timeline::Timeline;
+use squall_workload::recorder::Recorder;
+use squall_workload::tally::ResponseTally;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::calls::ResponseTally;
 use crate::evidence::Evidence;
 use crate::expectations::{self, millis};
-use crate::journal::{Journal, micros};
+use crate::journal::Journal;
 use crate::platform::{Platform, SystemUnderTest};
-use crate::recorder::Recorder;
 use crate::runner::commands::CommandRunner;
 use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
 use crate::runner::workload::Workload;
-use squall_scenario::file::length::TIMEOUT_SLACK;
-use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
-use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
-use squall_scenario::timeline::Timeline;
 
 pub use requests::serve_without_faults;
 
@@ -130,9 +132,9 @@ pub struct RunnerOutcome {
     phases: Vec<squall_record::Phase>,
     requests: Vec<squall_record::RequestRecord>,
     exchanges: BTreeMap<usize, squall_record::HttpExchange>,
-    bodies: crate::examples::ResponseExamples,
+    bodies: squall_workload::examples::ResponseExamples,
     contacts: Option<BTreeSet<Contact>>,
-    sessions: crate::client::ClientSessions,
+    sessions: squall_workload::client::ClientSessions,
     /// The access of the clients, commands and workload programs.
     access: Option<Access>,
     /// Checks of the run itself: run errors, and whether the workloads finished.

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use squall_record::activity::{ActivityTrigger, DiscardedChange, GuestActivity, TargetActivity};
+use squall_record::micros;
 
-use super::{Journal, micros};
+use super::Journal;
 
 /// Maximum number of stored activities.
 const ACTIVITIES_MAX: usize = 500;

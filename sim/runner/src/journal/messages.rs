@@ -10,13 +10,13 @@ use squall_container::hosts::HostId;
 use squall_host::command::WrittenFile;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample, RejectedSyscall};
+use squall_workload::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
 use tokio::sync::Notify;
 
 use super::{Journal, micros, push_distinct};
 use crate::message::{self, Assertion, HelperRequest, Message};
 use crate::properties::PropertyTable;
 use crate::properties::test_log::TestLog;
-use crate::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
 
 /// Maximum number of operation events that are buffered before the first phase.
 const EARLY_EVENTS_MAX: usize = 1_000_000;
@@ -277,5 +277,39 @@ impl Journal {
             Some(label) => self.append_line(at, host, &format!("[{label}] {text}")),
             None => self.append_line(at, host, text),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use squall_record::Outcome;
+
+    use super::*;
+
+    fn event(process: u32, kind: &str, value: u32) -> String {
+        format!(r#"{{"process":{process},"type":"{kind}","f":"add","value":{value}}}"#)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn invocation_is_paired_with_the_completion_from_the_same_command_and_process() {
+        let (journal, ms) = (Journal::new(), Duration::from_millis);
+        journal.record_output(ms(1), "tests", 1, &event(0, "invoke", 1), None);
+        let recorder = Recorder::new(ms(2), Arc::new(|_| None));
+        journal.reports().attach(&recorder);
+        journal.record_output(ms(3), "tests", 2, &event(0, "invoke", 2), None);
+        journal.record_output(ms(4), "tests", 1, &event(0, "ok", 1), None);
+        journal.record_output(ms(5), "tests", 2, &event(0, "invoke", 3), None);
+        journal.record_output(ms(7), "tests", 2, &event(0, "fail", 3), None);
+        let requests = recorder.take();
+        let seen: Vec<_> = requests.iter().map(|it| (it.classify(), it.latency_us)).collect();
+        let expected =
+            [(Outcome::Ok, 3000), (Outcome::Indeterminate, 2000), (Outcome::Failed, 2000)];
+        assert_eq!(seen, expected);
+        assert_eq!(journal.reports().first_invalid, None);
+
+        journal.record_output(ms(8), "tests", 1, &event(9, "ok", 1), None);
+        assert!(journal.reports().first_invalid.take().unwrap().contains("without an `invoke`"));
     }
 }

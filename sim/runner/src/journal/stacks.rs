@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use squall_record::Name;
 use squall_record::dump::{DumpCause, ProcessStacks, StackDump};
+use squall_record::{Name, micros};
 
-use super::{Journal, micros};
+use super::Journal;
 
 /// Maximum number of dumps of one container with the same cause, as in a crash loop.
 const REPEATS_MAX: usize = 3;

@@ -12,7 +12,7 @@ use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
 use squall_record::dump::DumpCause;
-use squall_record::{Event, Name, PropertyExample, PropertyKind, Symptom, TimedEvent};
+use squall_record::{Event, Name, PropertyExample, PropertyKind, Symptom, TimedEvent, micros};
 use squall_scenario::file::property::PROPERTY_TIMEOUT;
 use squall_scenario::file::{
     DriverMode, ExecStep, PropertyCondition, PropertySchedule, ScenarioProperty,
@@ -22,7 +22,6 @@ use tokio::sync::{RwLock, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Runner, roles};
-use crate::journal::micros;
 use crate::junit::TestReport;
 use crate::message::is_message;
 use crate::platform::{CommandError, ContainerCommand};

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use squall_fault::RuleHit;
-use squall_record::{IneffectiveFault, Summary};
+use squall_record::{IneffectiveFault, Summary, micros};
 
 use super::active_faults::ActiveFault;
-use crate::journal::micros;
 use crate::platform::Platform;
 
 /// The placeholder event id for instantaneous actions, which are never undone. Real event ids start

@@ -13,7 +13,12 @@ use futures::future::{FutureExt, ready};
 use squall_container::hosts::HostId;
 use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
 use squall_host::Mutex;
-use squall_record::{Event, Name, TimedEvent, pod_name};
+use squall_record::{Event, Name, TimedEvent, micros, pod_name};
+use squall_scenario::file::{ExecStep, FaultTargets, KubectlCommand, ScenarioStep};
+use squall_scenario::file::{
+    HealScope, LinkEnd, Links, LoadChange, Located, RequestPace, StepAction, texts,
+};
+use squall_scenario::timeline::TimelineEvent;
 use tokio::time::sleep;
 
 use super::Runner;
@@ -23,13 +28,7 @@ use super::active_faults::{
 use super::choose::TargetChooser;
 use super::fault_coverage::{FaultCoverage, INSTANT_ID};
 use super::roles::RoleBindings;
-use crate::journal::micros;
 use crate::platform::SystemFuture;
-use squall_scenario::file::{ExecStep, FaultTargets, KubectlCommand, ScenarioStep};
-use squall_scenario::file::{
-    HealScope, LinkEnd, Links, LoadChange, Located, RequestPace, StepAction, texts,
-};
-use squall_scenario::timeline::TimelineEvent;
 
 /// Delay between power-on and the container start, so that the control plane observes the previous
 /// process's exit first.

@@ -4,8 +4,7 @@
 use squall_check::{CheckedRun, check_run};
 use squall_record::{Event, Invariant, RequestRecord, RunRecord};
 use squall_scenario::file::Scenario;
-
-use crate::client;
+use squall_workload::client;
 
 /// Returns the results of the invariants. `record` is unchanged afterwards.
 pub(super) fn check(scenario: &Scenario, record: &mut RunRecord) -> Vec<Invariant> {

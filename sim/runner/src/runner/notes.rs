@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use squall_check::verdict::Check;
 use squall_record::{Invariant, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
+use squall_workload::examples::ResponseExamples;
 
 use crate::diagnosis;
 use crate::evidence::{Evidence, FailedRequest};
-use crate::examples::ResponseExamples;
 
 /// Adds the errors in the logs of unhealthy containers to a failed startup check.
 pub(super) fn explain_failed_startup(record: &mut RunRecord) {

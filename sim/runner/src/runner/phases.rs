@@ -4,20 +4,19 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use regex::Regex;
-use squall_record::{Event, PhaseView, Pods, RequestRecord};
+use squall_record::{Event, PhaseView, Pods, RequestRecord, micros};
+use squall_scenario::file::ResponseExtractor;
+use squall_scenario::file::load::off_since;
+use squall_workload::client::is_ignored;
+use squall_workload::recorder::Recorder;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{sleep, sleep_until};
 
 use super::Runner;
 use super::attribution::Attribution;
 use super::run::PhaseBounds;
-use crate::client::is_ignored;
 use crate::expectations;
-use crate::journal::micros;
 use crate::proxy_log;
-use crate::recorder::Recorder;
-use squall_scenario::file::ResponseExtractor;
-use squall_scenario::file::load::off_since;
 
 /// Interval for polling whether a phase's last requests have an outcome. Clients run on other
 /// hosts, so they cannot wake this task.

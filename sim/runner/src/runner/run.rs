@@ -21,6 +21,11 @@ use futures::stream::FuturesUnordered;
 use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
 use squall_record::{Event, Expectation, Invariant};
+use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
+use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
+use squall_scenario::units::text::duration;
+use squall_workload::client;
+use squall_workload::recorder::Recorder;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
@@ -30,11 +35,6 @@ use super::faults::{FaultInjector, RunningStep};
 use super::requests::{ActionWaiter, QueuedAction};
 use super::workload::{Stage, Workload};
 use super::{Runner, WORKLOAD_TIMEOUT};
-use crate::client;
-use crate::recorder::Recorder;
-use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
-use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
-use squall_scenario::units::text::duration;
 
 /// How long a step such as `stop` may continue after the scenario ends, or after its request.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(120);

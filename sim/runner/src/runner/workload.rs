@@ -20,18 +20,17 @@ use futures::future::{join_all, try_join_all};
 use serde_json::{Map, Value};
 use squall_fault::SeededRandom;
 use squall_host::Mutex;
-use squall_record::{Fault, Name};
+use squall_record::{Fault, Name, micros};
 use squall_scenario::file::workload::{BALANCES, GeneratedWorkload, Generator};
 use squall_scenario::units::text::duration;
+use squall_workload::recorder::OperationEvent;
+use squall_workload::recorder::ReportedOperation;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, sleep};
 
 use super::Runner;
 use super::commands::containers;
-use crate::journal::micros;
-use crate::message::OperationEvent;
 use crate::platform::CommandError;
-use crate::recorder::ReportedOperation;
 use client::{Client, RequestError};
 use generator::{OperationGenerator, Request};
 

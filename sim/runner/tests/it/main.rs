@@ -1,7 +1,6 @@
-//! Integration tests of the runner and the load client.
+//! Integration tests of the runner.
 #![allow(clippy::unwrap_used)]
 
-mod client;
 mod fake;
 mod runner;
 mod workload;

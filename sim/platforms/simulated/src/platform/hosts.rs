@@ -18,9 +18,9 @@ use squall_host::command::CommandOutput;
 use squall_host::output::MAIN_PROCESS;
 use squall_host::{Host, ProcessSpec, Program};
 use squall_record::{ActivityTrigger, Event, State};
-use squall_runner::client::tls_net;
 use squall_runner::platform::Platform;
 use squall_scenario::file::CpuSettings;
+use squall_workload::client::tls_net;
 
 use super::{HostState, SimulatedPlatform};
 

@@ -13,8 +13,8 @@ use squall_host::net::Net;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Summary, Verdict};
 use squall_runner::RunOptions;
-use squall_runner::client::send_once;
 use squall_scenario::file::HttpUrl;
+use squall_workload::client::send_once;
 
 use crate::common::{load, simulate, valid_plan};
 

@@ -2,11 +2,10 @@
 
 use futures::FutureExt;
 use squall_fault::disk::FileDamage;
-use squall_record::{Event, Fault, TimedEvent};
+use squall_record::{Event, Fault, TimedEvent, micros};
 use squall_scenario::file::Located;
 
 use super::{FaultInjector, RunningStep};
-use crate::journal::micros;
 
 impl FaultInjector<'_> {
     pub(super) fn damage(

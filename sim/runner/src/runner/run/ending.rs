@@ -6,13 +6,12 @@ use std::time::Duration;
 use futures::StreamExt;
 use squall_chaos::ChaosPodPhase;
 use squall_container::hosts::HostId;
-use squall_record::{Event, PropertyKind};
+use squall_record::{Event, PropertyKind, micros};
 use squall_scenario::file::{PropertySchedule, ScenarioClient};
 use squall_scenario::timeline::Timeline;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{STEP_TIMEOUT, ScenarioRun};
-use crate::journal::micros;
 use crate::runner::commands::RunStage;
 
 /// Maximum time to wait for all containers to be ready before a property is evaluated once.

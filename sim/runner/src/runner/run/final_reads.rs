@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use squall_check::{CheckedRun, DEFAULT_LAG_US, FinalReads, check_run};
 use squall_container::hosts::HostId;
-use squall_record::{HttpResult, RequestRecord, RunRecord};
+use squall_record::{HttpResult, RequestRecord, RunRecord, micros};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{FlowRequest, FlowStep, ResponseCheck};
 use squall_scenario::timeline::ClientSchedule;
+use squall_workload::client;
+use squall_workload::recorder::Recorder;
 use tokio::time::{Instant, sleep};
 
 use super::ScenarioRun;
 use super::ending::{RECOVERY_TIME, last_change_us, wait_for_recovery};
-use crate::journal::micros;
-use crate::recorder::Recorder;
+use crate::Runner;
 use crate::runner::workload::Workload;
-use crate::{Runner, client};
 
 /// The pause after the first attempt. It doubles after each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);

@@ -4,14 +4,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use squall_check::verdict::{Control, needs_quiet_period, quiet_period_left};
+use squall_record::micros;
 use squall_scenario::file::load::final_paces;
 use squall_scenario::file::{RequestPace, ScenarioClient};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch, Timeline};
+use squall_workload::client;
 use tokio::time::{Instant, sleep};
 
 use super::ScenarioRun;
-use crate::client;
-use crate::journal::micros;
 
 /// The shortest time between two iterations of a client.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);

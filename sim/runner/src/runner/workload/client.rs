@@ -5,12 +5,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_record::{Name, Outcome};
 use squall_scenario::file::workload::Function;
+use squall_workload::recorder::OperationEvent;
 use tokio::time::{Instant, sleep_until};
 
 use super::generator::Request;
 use super::process::{ClientProcess, NoResponse};
 use super::{Stage, TimeLimit, Workload};
-use crate::message::OperationEvent;
 use crate::platform::CommandError;
 
 /// The number of renewals during the time of one lease.

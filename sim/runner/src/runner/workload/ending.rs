@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use squall_check::verdict::Check;
-use squall_record::{Fault, Name, PropertyExample, PropertyKind, Symptom};
+use squall_record::{Fault, Name, PropertyExample, PropertyKind, Symptom, micros};
 use squall_scenario::file::workload::Generator;
 use squall_scenario::units::text::duration;
 use tokio::time::Instant;
@@ -13,7 +13,6 @@ use tokio::time::Instant;
 use super::client::{Client, RequestError};
 use super::process::NoResponse;
 use super::{TimeLimit, Workload, find_nodes, pause_since};
-use crate::journal::micros;
 
 /// A request that did not succeed after healing.
 enum Unserved {

@@ -48,7 +48,7 @@ pub(super) struct Session {
 
 impl ClientSessions {
     /// Returns the failed and inconclusive checks of the clients' flows.
-    pub(crate) fn results(&self, scenario: &Scenario) -> Vec<Invariant> {
+    pub fn results(&self, scenario: &Scenario) -> Vec<Invariant> {
         let shared = self.0.lock();
         let results = scenario.clients.iter().filter_map(|client| {
             Some(shared.tallies.get(client.name.value.as_str())?.results(scenario, client))
@@ -57,7 +57,7 @@ impl ClientSessions {
     }
 
     /// Excludes all later requests from [`Self::results`].
-    pub(crate) fn finish_tallies(&self) {
+    pub fn finish_tallies(&self) {
         self.0.lock().are_tallies_final = true;
     }
 

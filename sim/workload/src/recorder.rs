@@ -14,15 +14,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use squall_host::Mutex;
-use squall_record::{Access, Failure, HttpExchange, HttpResult, Name, RequestRecord};
+use squall_record::{Access, Failure, HttpExchange, HttpResult, Name, RequestRecord, micros};
 use tokio::time::Instant;
 
 use crate::examples::ResponseExamples;
-use crate::journal::micros;
 use exchanges::ExchangeStore;
-pub(crate) use processes::HostProcess;
+
+pub use processes::HostProcess;
 use processes::ProcessTable;
-pub(crate) use reported::{ReportedEvent, ReportedOperation};
+pub use reported::{OperationEvent, ReportedEvent, ReportedOperation};
 
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
 const NAMES_MAX: usize = 10_000;
@@ -87,7 +87,7 @@ impl Recorder {
     }
 
     /// Sets whether clients record headers and bodies. Default: false.
-    pub(crate) fn with_exchanges(self, records_exchanges: bool) -> Self {
+    pub fn with_exchanges(self, records_exchanges: bool) -> Self {
         Self { records_exchanges, ..self }
     }
 
@@ -120,7 +120,7 @@ impl Recorder {
     }
 
     /// Returns the access of the requests that clients have sent.
-    pub(crate) fn access(&self) -> Option<Access> {
+    pub fn access(&self) -> Option<Access> {
         self.inner.lock().access
     }
 
@@ -182,7 +182,7 @@ impl Recorder {
     }
 
     /// Returns true if every request sent before this scenario time has an outcome.
-    pub(crate) fn is_settled(&self, before: Duration) -> bool {
+    pub fn is_settled(&self, before: Duration) -> bool {
         let before_us = self.in_run_us(before);
         let inner = self.inner.lock();
         inner.pending.first().is_none_or(|index| inner.requests[*index].sent_us >= before_us)
@@ -191,7 +191,7 @@ impl Recorder {
     /// Calls `read` with all requests and the index range of those sent between two times, measured
     /// from the scenario's start. Pending requests are reported as having timed out at the current
     /// time.
-    pub(crate) fn with_range<T>(
+    pub fn with_range<T>(
         &self,
         from: Duration,
         to: Duration,
@@ -208,16 +208,16 @@ impl Recorder {
     }
 
     /// Like [`Self::with_range`], without a range.
-    pub(crate) fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
+    pub fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
         self.with_range(Duration::ZERO, Duration::ZERO, |requests, _| read(requests))
     }
 
     /// Returns example bodies, by status, of the requests with these indices.
-    pub(crate) fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
+    pub fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
         self.inner.lock().examples.for_requests(requests.iter().copied())
     }
 
-    pub(crate) fn take_examples(&self) -> ResponseExamples {
+    pub fn take_examples(&self) -> ResponseExamples {
         std::mem::take(&mut self.inner.lock().examples)
     }
 
@@ -242,14 +242,14 @@ impl Recorder {
     }
 
     /// Returns the retained exchanges by request index, with their credentials masked.
-    pub(crate) fn take_exchanges(&self) -> BTreeMap<usize, HttpExchange> {
+    pub fn take_exchanges(&self) -> BTreeMap<usize, HttpExchange> {
         let mut exchanges = std::mem::take(&mut self.inner.lock().exchanges).into_exchanges();
         squall_scenario::mask_credentials(&mut exchanges);
         exchanges
     }
 
     /// Clears the name cache, because addresses may have been reassigned, for example by scaling.
-    pub(crate) fn addresses_changed(&self) {
+    pub fn addresses_changed(&self) {
         self.inner.lock().names.clear();
     }
 

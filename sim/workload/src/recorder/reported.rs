@@ -1,42 +1,55 @@
 //! Pairs the invocations and completions that programs report, and records them like requests.
 
+use serde_json::Value;
 use squall_container::hosts::HostId;
 use squall_host::output::ProcessEvent;
 use squall_record::{HttpResult, Name, Operation, OperationOwner, Outcome, RequestRecord};
 
 use super::{HostProcess, Recorder};
-use crate::message::OperationEvent;
 
 /// Maximum number of requests and operations in a run.
 const OPERATIONS_MAX: usize = 5_000_000;
 
 /// An event whose position in the history is recorded.
 #[derive(Debug)]
-pub(crate) enum ReportedEvent {
+pub enum ReportedEvent {
     Operation(Box<ReportedOperation>),
     Process(HostId, ProcessEvent),
 }
 
 /// An invocation or completion, with its origin.
 #[derive(Debug)]
-pub(crate) struct ReportedOperation {
-    pub(crate) at_us: u64,
-    pub(crate) host: Name,
+pub struct ReportedOperation {
+    pub at_us: u64,
+    pub host: Name,
     /// See [`Operation::source`].
-    pub(crate) source: Name,
-    pub(crate) writer: Option<HostProcess>,
-    pub(crate) event: OperationEvent,
+    pub source: Name,
+    pub writer: Option<HostProcess>,
+    pub event: OperationEvent,
+}
+
+/// The invocation or completion of an operation.
+#[derive(Debug, PartialEq)]
+pub struct OperationEvent {
+    pub process: String,
+    /// `None` for an invocation.
+    pub outcome: Option<Outcome>,
+    pub f: String,
+    pub value: Value,
+    pub key: Value,
+    pub node: Option<String>,
+    pub error: Option<String>,
 }
 
 impl Recorder {
-    pub(crate) fn record_process(&self, host: HostId, event: ProcessEvent) {
+    pub fn record_process(&self, host: HostId, event: ProcessEvent) {
         let inner = &mut *self.inner.lock();
         inner.processes.record_event(host, event, inner.next_index);
     }
 
     /// Records an invocation or completion. An operation stays indeterminate if its process invokes
     /// another one first, which happens when a program restarts.
-    pub(crate) fn record_reported(&self, reported: ReportedOperation) -> Result<(), String> {
+    pub fn record_reported(&self, reported: ReportedOperation) -> Result<(), String> {
         let ReportedOperation { at_us, host, source, writer, event } = reported;
         let OperationEvent { process, outcome, f, value, key, node, error } = event;
         let position = self.next_index();
@@ -108,39 +121,5 @@ impl Recorder {
         }
         backend.clone_from(&operation.node);
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::time::Duration;
-
-    use super::*;
-    use crate::journal::Journal;
-
-    fn event(process: u32, kind: &str, value: u32) -> String {
-        format!(r#"{{"process":{process},"type":"{kind}","f":"add","value":{value}}}"#)
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn invocation_is_paired_with_the_completion_from_the_same_command_and_process() {
-        let (journal, ms) = (Journal::new(), Duration::from_millis);
-        journal.record_output(ms(1), "tests", 1, &event(0, "invoke", 1), None);
-        let recorder = Recorder::new(ms(2), Arc::new(|_| None));
-        journal.reports().attach(&recorder);
-        journal.record_output(ms(3), "tests", 2, &event(0, "invoke", 2), None);
-        journal.record_output(ms(4), "tests", 1, &event(0, "ok", 1), None);
-        journal.record_output(ms(5), "tests", 2, &event(0, "invoke", 3), None);
-        journal.record_output(ms(7), "tests", 2, &event(0, "fail", 3), None);
-        let requests = recorder.take();
-        let seen: Vec<_> = requests.iter().map(|it| (it.classify(), it.latency_us)).collect();
-        let expected =
-            [(Outcome::Ok, 3000), (Outcome::Indeterminate, 2000), (Outcome::Failed, 2000)];
-        assert_eq!(seen, expected);
-        assert_eq!(journal.reports().first_invalid, None);
-
-        journal.record_output(ms(8), "tests", 1, &event(9, "ok", 1), None);
-        assert!(journal.reports().first_invalid.take().unwrap().contains("without an `invoke`"));
     }
 }

@@ -94,7 +94,7 @@ pub fn program(
 }
 
 /// Returns true if the request's status is in its client's `ignore_status`.
-pub(crate) fn is_ignored(clients: &[ScenarioClient], request: &RequestRecord) -> bool {
+pub fn is_ignored(clients: &[ScenarioClient], request: &RequestRecord) -> bool {
     let HttpResult::Status(status) = request.outcome else {
         return false;
     };

@@ -9,7 +9,7 @@ const TEXTS_MAX: usize = 50;
 const SHOWN_MAX: usize = 3;
 
 #[derive(Debug, Default)]
-pub(crate) struct ResponseExamples {
+pub struct ResponseExamples {
     /// The 1-based index in `texts` of each body, by status.
     indices: BTreeMap<HttpResult, BTreeMap<Vec<u8>, u16>>,
     texts: Vec<(HttpResult, String)>,
@@ -42,7 +42,7 @@ impl ResponseExamples {
     }
 
     /// Returns example bodies of these requests by status.
-    pub(crate) fn for_requests(
+    pub fn for_requests(
         &self,
         requests: impl IntoIterator<Item = usize>,
     ) -> BTreeMap<String, Vec<String>> {

@@ -27,11 +27,11 @@ const TEXT_BYTES_MAX: usize = 100;
 
 /// The responses that one workload received, by status: the count and the start of the first body.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ResponseTally(Arc<Mutex<BTreeMap<String, (u64, String)>>>);
+pub struct ResponseTally(Arc<Mutex<BTreeMap<String, (u64, String)>>>);
 
 impl ResponseTally {
     /// Wraps a program so that its responses are counted.
-    pub(crate) fn instrument(&self, program: &Program) -> Program {
+    pub fn instrument(&self, program: &Program) -> Program {
         let (tally, program) = (self.clone(), program.clone());
         Program::new(program.info.clone(), move |mut host, shutdown| {
             host.net = Net::new(CountingNet { net: host.net.clone(), tally: tally.clone() });

@@ -17,7 +17,7 @@ use squall_record::{OperationOwner, RequestRecord};
 const RUNNING: u64 = u64::MAX;
 
 /// A process of a simulated host, by its id in [`ProcessEvent`].
-pub(crate) type HostProcess = (HostId, u32);
+pub type HostProcess = (HostId, u32);
 
 /// The processes of all hosts.
 #[derive(Default)]

@@ -14,10 +14,10 @@ use axum::serve::IncomingStream;
 use squall_host::net::TcpListener;
 use squall_host::{Host, Shutdown};
 use squall_record::{Failure, HttpResult, RequestRecord};
-use squall_runner::client;
-use squall_runner::recorder::Recorder;
 use squall_scenario::file::{RequestPace, Scenario};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};
+use squall_workload::client;
+use squall_workload::recorder::Recorder;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 fn listen() -> (TcpListener, SocketAddr) {

@@ -1,0 +1,15 @@
+//! Sends load to a system under test, and records each request and operation.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`client`] | the HTTP load client |
+//! | [`recorder`] | the outcome of each request and operation |
+//! | [`examples`] | example response bodies |
+//! | [`tally`] | HTTP response counts of workloads that are written in Rust |
+//!
+//! Out of scope: when a workload starts and stops, and faults. `squall-runner` controls both.
+
+pub mod client;
+pub mod examples;
+pub mod recorder;
+pub mod tally;
