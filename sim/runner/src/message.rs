@@ -4,7 +4,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use squall_record::{Outcome, PropertyKind, RejectionKind};
-use squall_workload::recorder::OperationEvent;
+use squall_workload::recorder::{OperationEvent, text};
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Message {
@@ -150,14 +150,6 @@ pub(crate) fn is_message(line: &str) -> bool {
 fn looks_like_operation(line: &str) -> bool {
     let has = |key| line.contains(key);
     has("\"f\"") && has("\"type\"") && (has("\"process\"") || has("\"invoke\""))
-}
-
-pub(crate) fn text(value: Value) -> Option<String> {
-    match value {
-        Value::Null => None,
-        Value::String(text) => Some(text),
-        other => Some(other.to_string()),
-    }
 }
 
 #[derive(Deserialize)]

@@ -8,7 +8,7 @@
 //! | `attribution` | decides in which phase each request counts |
 //! | `faults`, `active_faults`, `choose` | executes steps |
 //! | `commands` | runs workloads and other commands in containers |
-//! | `workload` | runs a generated workload |
+//! | `generated` | connects a generated workload to the run |
 //! | `requests` | handles `$SQUALL step` and `$ANTITHESIS_STOP_FAULTS` |
 //! | `invariants` | checks the invariants of the scenario |
 //! | `declared` | evaluates the properties of the scenario |
@@ -28,6 +28,7 @@ mod commands;
 mod declared;
 mod fault_coverage;
 mod faults;
+mod generated;
 mod invariants;
 mod notes;
 mod phases;
@@ -36,7 +37,6 @@ mod requests;
 mod roles;
 mod run;
 mod scope;
-mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -54,6 +54,7 @@ use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
 use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
 use squall_scenario::timeline::Timeline;
+use squall_workload::generated::Workload;
 use squall_workload::recorder::Recorder;
 use squall_workload::tally::ResponseTally;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -67,7 +68,6 @@ use crate::runner::commands::CommandRunner;
 use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
-use crate::runner::workload::Workload;
 
 pub use requests::serve_without_faults;
 
@@ -333,7 +333,7 @@ impl Runner {
             sleep(SETUP_POLL_INTERVAL).await;
         }
         match &self.scenario.generated_workload {
-            Some(config) => Workload::set_up(self, config).await.map(Some),
+            Some(config) => generated::set_up(self, config).await.map(Some),
             None => Ok(None),
         }
     }

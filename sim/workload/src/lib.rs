@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`client`] | the HTTP load client |
+//! | [`generated`] | operations that are generated from the seed, and sent to the user's client program |
 //! | [`recorder`] | the outcome of each request and operation |
 //! | [`examples`] | example response bodies |
 //! | [`tally`] | HTTP response counts of workloads that are written in Rust |
@@ -11,5 +12,6 @@
 
 pub mod client;
 pub mod examples;
+pub mod generated;
 pub mod recorder;
 pub mod tally;

@@ -22,7 +22,7 @@ use exchanges::ExchangeStore;
 
 pub use processes::HostProcess;
 use processes::ProcessTable;
-pub use reported::{OperationEvent, ReportedEvent, ReportedOperation};
+pub use reported::{OperationEvent, ReportedEvent, ReportedOperation, text};
 
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
 const NAMES_MAX: usize = 10_000;

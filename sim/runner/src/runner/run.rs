@@ -25,6 +25,7 @@ use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 use squall_workload::client;
+use squall_workload::generated::{Stage, Workload};
 use squall_workload::recorder::Recorder;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
@@ -33,7 +34,6 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
 use super::requests::{ActionWaiter, QueuedAction};
-use super::workload::{Stage, Workload};
 use super::{Runner, WORKLOAD_TIMEOUT};
 
 /// How long a step such as `stop` may continue after the scenario ends, or after its request.

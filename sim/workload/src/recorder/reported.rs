@@ -41,6 +41,15 @@ pub struct OperationEvent {
     pub error: Option<String>,
 }
 
+/// Returns a string without its quotes, another value as JSON, and `None` for null.
+pub fn text(value: Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text),
+        other => Some(other.to_string()),
+    }
+}
+
 impl Recorder {
     pub fn record_process(&self, host: HostId, event: ProcessEvent) {
         let inner = &mut *self.inner.lock();

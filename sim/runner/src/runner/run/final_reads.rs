@@ -10,13 +10,14 @@ use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{FlowRequest, FlowStep, ResponseCheck};
 use squall_scenario::timeline::ClientSchedule;
 use squall_workload::client;
+use squall_workload::generated::Workload;
 use squall_workload::recorder::Recorder;
 use tokio::time::{Instant, sleep};
 
 use super::ScenarioRun;
 use super::ending::{RECOVERY_TIME, last_change_us, wait_for_recovery};
 use crate::Runner;
-use crate::runner::workload::Workload;
+use crate::runner::generated;
 
 /// The pause after the first attempt. It doubles after each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -46,7 +47,7 @@ impl ScenarioRun<'_> {
                 waited >= limit.clamp(RECOVERY_TIME, lag_max)
             })
         };
-        workload.finish(is_decided).await;
+        generated::record_end(runner, workload.finish(is_decided).await);
     }
 
     /// Reads until the checkers are decided. If that finds no failure and leaves one inconclusive,

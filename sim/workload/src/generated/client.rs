@@ -5,13 +5,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_record::{Name, Outcome};
 use squall_scenario::file::workload::Function;
-use squall_workload::recorder::OperationEvent;
 use tokio::time::{Instant, sleep_until};
 
 use super::generator::Request;
 use super::process::{ClientProcess, NoResponse};
-use super::{Stage, TimeLimit, Workload};
-use crate::platform::CommandError;
+use super::{ClientError, Stage, TimeLimit, Workload};
+use crate::recorder::OperationEvent;
 
 /// The number of renewals during the time of one lease.
 const RENEWALS_PER_LEASE: u32 = 4;
@@ -43,7 +42,7 @@ pub(super) enum RequestError {
 
 impl RequestError {
     /// Returns the error of the platform, if it could not run the client.
-    pub(super) fn platform(&self) -> Option<&CommandError> {
+    pub(super) fn platform(&self) -> Option<&ClientError> {
         match self {
             Self::NoResponse(NoResponse::Platform(error)) => Some(error),
             Self::NotOpen(error) => error.platform(),
@@ -90,9 +89,9 @@ impl Client {
         let open = async {
             let process = match self.process.take() {
                 Some(process) => process,
-                None => ClientProcess::start(workload.runner, workload.config)?,
+                None => ClientProcess::start(workload)?,
             };
-            let container = self.process.insert(process).container.clone();
+            let container = self.process.insert(process).command.container.clone();
             let (node, nodes, generate) = (&self.node, &workload.nodes, workload.config.generate);
             let request =
                 json!({"f": Function::Open, "node": node, "nodes": nodes, "generate": generate});
@@ -131,11 +130,14 @@ impl Client {
         request: &Request,
     ) -> Result<(), RequestError> {
         self.open(workload).await?;
-        let (runner, what) = (workload.runner, format!("{}{}", request.f, self.on_node()));
-        self.process.iter().for_each(|it| it.log(runner, &what));
+        let (environment, what) =
+            (&workload.environment, format!("{}{}", request.f, self.on_node()));
+        self.process.iter().for_each(|it| environment.log(&it.command, &what));
         let result = self.send(workload, request, TimeLimit::Slow).await.map(drop);
         let outcome = result.as_ref().map_or_else(ToString::to_string, |()| "ok".to_owned());
-        self.process.iter().for_each(|it| it.log(runner, &format!("{what}: {outcome}")));
+        self.process
+            .iter()
+            .for_each(|it| environment.log(&it.command, &format!("{what}: {outcome}")));
         result
     }
 
@@ -239,7 +241,8 @@ impl Client {
         limit: TimeLimit,
     ) -> Result<Option<Value>, RequestError> {
         let session = self.session.take();
-        let process = self.process.take().ok_or(NoResponse::Platform(CommandError::NotRunning))?;
+        let process =
+            self.process.take().ok_or_else(|| NoResponse::Platform(ClientError::not_running()))?;
         let (process, response) = process.request(line, workload.expire(f, limit)).await?;
         workload.state.lock().responded.insert(f.to_owned());
         self.process = Some(process);

@@ -1,18 +1,36 @@
-//! After all faults are healed: one more write, the reads of every node, and `nodes-serve`.
+//! After all faults are healed: one more write, and the reads of every node.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use squall_check::verdict::Check;
-use squall_record::{Fault, Name, PropertyExample, PropertyKind, Symptom, micros};
+use squall_record::{Fault, Name, PropertyExample, Symptom, micros};
 use squall_scenario::file::workload::Generator;
 use squall_scenario::units::text::duration;
 use tokio::time::Instant;
 
 use super::client::{Client, RequestError};
 use super::process::NoResponse;
-use super::{TimeLimit, Workload, find_nodes, pause_since};
+use super::{TimeLimit, Workload, pause_since};
+
+/// The result of the final operations.
+pub struct WorkloadEnd {
+    /// `None` if the nodes served.
+    pub serving_failure: Option<ServingFailure>,
+    /// The reason if the checker could pass because the phases tested nothing.
+    pub untested_reason: Option<String>,
+}
+
+/// The nodes did not serve a request after healing.
+pub enum ServingFailure {
+    /// The platform, the client or a fault may be the cause.
+    Inconclusive(String),
+    Violation {
+        detail: String,
+        example: PropertyExample,
+        symptom: Symptom,
+    },
+}
 
 /// A request that did not succeed after healing.
 enum Unserved {
@@ -27,8 +45,8 @@ enum Unserved {
 impl Workload<'_> {
     /// Repeats the final operations until all succeed and `is_decided` returns true. Its argument is
     /// the time since they first succeeded. Gives up if they keep failing for the startup timeout.
-    pub(in crate::runner) async fn finish(&self, is_decided: impl Fn(Duration) -> bool) {
-        let (start, limit) = (Instant::now(), self.runner.scenario.system.startup_timeout);
+    pub async fn finish(&self, is_decided: impl Fn(Duration) -> bool) -> WorkloadEnd {
+        let (start, limit) = (Instant::now(), self.startup_timeout);
         let had_written = self.state.lock().has_written;
         let mut clients = BTreeMap::new();
         for client in self.node_clients() {
@@ -62,19 +80,13 @@ impl Workload<'_> {
             }
             pause_since(start).await;
         };
-        if self.runner.scenario.default_properties.nodes_serve {
-            let hung = self.state.lock().hung.clone().map(|(f, time)| Unserved::Hung(f, time));
-            self.evaluate(hung.or(unserved), had_written);
-        }
-        if let Some(reason) = self.untested_reason(had_written) {
-            let properties = &mut self.runner.journal.reports().properties;
-            properties
-                .entry(Check::OperationsComplete.name(), PropertyKind::Default)
-                .mark_inconclusive(reason);
+        let hung = self.state.lock().hung.clone().map(|(f, time)| Unserved::Hung(f, time));
+        WorkloadEnd {
+            serving_failure: hung.or(unserved).map(|it| self.serving_failure(it, had_written)),
+            untested_reason: self.untested_reason(had_written),
         }
     }
 
-    /// Returns the reason if the checker could pass because the phases tested nothing.
     fn untested_reason(&self, had_written: bool) -> Option<String> {
         let state = self.state.lock();
         let concurrency = self.config.concurrency(self.nodes.len());
@@ -91,7 +103,7 @@ impl Workload<'_> {
 
     /// Replaces the clients of containers that scaling or a controller has replaced.
     fn follow_replicas(&self, clients: &mut BTreeMap<Option<String>, Client>) {
-        let nodes = Vec::from_iter(find_nodes(self.runner, self.config).into_iter().map(Some));
+        let nodes = Vec::from_iter(self.environment.nodes().into_iter().map(Some));
         if !nodes.is_empty() {
             clients.retain(|node, _| nodes.contains(node));
         }
@@ -124,19 +136,14 @@ impl Workload<'_> {
         join_all(reads).await.into_iter().reduce(combine).unwrap_or(Ok(()))
     }
 
-    /// Evaluates `nodes-serve`. `had_written` is true if a write succeeded during the phases.
-    fn evaluate(&self, unserved: Option<Unserved>, had_written: bool) {
-        let runner = self.runner;
-        let alternative_cause =
-            unserved.as_ref().and_then(|unserved| self.alternative_cause(unserved, had_written));
-        let reports = &mut *runner.journal.reports();
-        let state = reports.properties.entry(Check::NodesServe.name(), PropertyKind::Default);
-        let startup_timeout = runner.scenario.system.startup_timeout;
+    /// `had_written` is true if a write succeeded during the phases.
+    fn serving_failure(&self, unserved: Unserved, had_written: bool) -> ServingFailure {
+        let alternative_cause = self.alternative_cause(&unserved, had_written);
+        let startup_timeout = self.startup_timeout;
         let (class, node, limit, error) = match unserved {
-            None => return,
-            Some(Unserved::Write(error)) => ("write".to_owned(), None, startup_timeout, error),
-            Some(Unserved::Read(node, error)) => ("read".to_owned(), node, startup_timeout, error),
-            Some(Unserved::Hung(f, time)) => {
+            Unserved::Write(error) => ("write".to_owned(), None, startup_timeout, error),
+            Unserved::Read(node, error) => ("read".to_owned(), node, startup_timeout, error),
+            Unserved::Hung(f, time) => {
                 (format!("`{f}`"), None, time, NoResponse::TimedOut(time).into())
             }
         };
@@ -144,11 +151,11 @@ impl Workload<'_> {
         let limit = duration(limit);
         let detail = format!("no {class} succeeded{on} for {limit} after healing: {error}");
         if error.platform().is_some() {
-            state.mark_inconclusive(detail);
+            ServingFailure::Inconclusive(detail)
         } else if let Some(alternative_cause) = alternative_cause {
-            state.mark_inconclusive(format!("{detail}; {alternative_cause}"));
+            ServingFailure::Inconclusive(format!("{detail}; {alternative_cause}"))
         } else {
-            let at_us = micros(runner.platform.now());
+            let at_us = micros(self.environment.now());
             let container = Name::from(node.unwrap_or_else(|| self.config.service.value.clone()));
             let example = PropertyExample {
                 at_us,
@@ -157,13 +164,13 @@ impl Workload<'_> {
                 exit_status: None,
             };
             let symptom = Symptom { class, message: error.cause(), ..Symptom::default() };
-            state.evaluate(false, detail, example, Some(symptom));
+            ServingFailure::Violation { detail, example, symptom }
         }
     }
 
     /// Returns the reason if the client or a fault can explain `unserved`.
     fn alternative_cause(&self, unserved: &Unserved, had_written: bool) -> Option<&'static str> {
-        let faults = self.faults();
+        let faults = self.environment.faults();
         let is_storage_fault = |it: &Fault| it.can_corrupt_data() || it.causes_disk_errors();
         match unserved {
             Unserved::Write(_) if !had_written => Some("no earlier write succeeded either"),
@@ -178,10 +185,5 @@ impl Workload<'_> {
                 has_storage_fault.then_some("a node may reject requests after a storage fault")
             }
         }
-    }
-
-    pub(super) fn faults(&self) -> Vec<Fault> {
-        let journal = &self.runner.journal;
-        journal.with(|events, _| events.iter().filter_map(|it| it.event.fault()).cloned().collect())
     }
 }

@@ -6,27 +6,18 @@ use std::time::Duration;
 use futures::FutureExt;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use squall_record::{Name, Outcome};
-use squall_scenario::file::GeneratedWorkload;
+use squall_check::symptom::error_message;
+use squall_record::Outcome;
 use squall_scenario::units::text::duration;
 use tokio::sync::mpsc;
 
-use super::Workload;
-use crate::Runner;
-use crate::platform::{CommandError, CommandFuture, ContainerCommand};
-use crate::runner::commands::containers;
-use squall_check::symptom::error_message;
-
-/// The name of the clients in the log.
-const LABEL: &str = "client";
+use super::{ClientCommand, ClientError, Workload};
 
 /// A client process. Dropping it kills the process.
 pub(super) struct ClientProcess {
-    pub(super) container: Name,
-    command_id: u32,
+    pub(super) command: ClientCommand,
     requests: mpsc::Sender<String>,
     responses: mpsc::Receiver<Response>,
-    exit: CommandFuture,
 }
 
 /// A line of stdout that completes a request.
@@ -56,29 +47,18 @@ pub(super) enum NoResponse {
     #[error("the client exited with status {0}{separator}{1}", separator = if .1.is_empty() { "" } else { ": " })]
     Exited(i32, String),
     #[error("cannot run the client: {0}")]
-    Platform(CommandError),
+    Platform(ClientError),
 }
 
 impl ClientProcess {
-    pub(super) fn start(runner: &Runner, workload: &GeneratedWorkload) -> Result<Self, NoResponse> {
-        let all = containers(runner, &workload.service).map_err(NoResponse::Platform)?;
-        let first = all.into_iter().next();
-        let (container, host) = first.ok_or(NoResponse::Platform(CommandError::NotRunning))?;
+    pub(super) fn start(workload: &Workload<'_>) -> Result<Self, NoResponse> {
         // There is one request at a time. A second response is retained so that it is detected.
         let ((requests, input), (sender, responses)) = (mpsc::channel(1), mpsc::channel(2));
         let take_response = move |line: &str| {
             Response::parse(line).map(|response| drop(sender.try_send(response))).is_some()
         };
-        let command_id = runner.journal.reports().add_command(LABEL);
-        let command = ContainerCommand {
-            id: command_id,
-            args: workload.client.clone(),
-            is_auxiliary: false,
-            input: Some(input),
-            stdout_filter: Some(Arc::new(take_response)),
-        };
-        let exit = runner.platform.run_command(host, command);
-        Ok(Self { container, command_id, requests, responses, exit })
+        let command = workload.environment.start_client(input, Arc::new(take_response));
+        Ok(Self { command: command.map_err(NoResponse::Platform)?, requests, responses })
     }
 
     /// Returns this process unless it has exited. An unrequested response stops the workload and makes
@@ -88,7 +68,7 @@ impl ClientProcess {
             workload.reject_client("the client printed more than one response to a request");
             return None;
         }
-        (&mut self.exit).now_or_never().is_none().then_some(self)
+        (&mut self.command.exit).now_or_never().is_none().then_some(self)
     }
 
     /// Waits for the response until `expiry` returns the time limit that has elapsed.
@@ -102,7 +82,7 @@ impl ClientProcess {
         tokio::select! {
             biased;
             Some(response) = self.responses.recv() => Ok((self, response)),
-            exit = &mut self.exit => Err(match exit {
+            exit = &mut self.command.exit => Err(match exit {
                 Ok(output) => NoResponse::Exited(output.status, error_message(&output.stderr)),
                 Err(error) => NoResponse::Platform(error),
             }),
@@ -112,13 +92,7 @@ impl ClientProcess {
 
     /// Waits until the process exits. It must then be dropped.
     pub(super) async fn exited(&mut self) {
-        let _ = (&mut self.exit).await; // the next request starts another process
-    }
-
-    /// Adds a line to the log, as if the process had printed it.
-    pub(super) fn log(&self, runner: &Runner, text: &str) {
-        let (now, host) = (runner.platform.now(), self.container.as_str());
-        runner.journal.record_output(now, host, self.command_id, text, None);
+        let _ = (&mut self.command.exit).await; // the next request starts another process
     }
 }
 
@@ -137,7 +111,7 @@ impl Response {
     }
 
     pub(super) fn error(&self) -> Option<String> {
-        crate::message::text(self.error.clone())
+        crate::recorder::text(self.error.clone())
     }
 }
 

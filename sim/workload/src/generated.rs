@@ -2,13 +2,15 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `environment` | what the workload needs from its run |
 //! | `generator` | the operations of each checker |
 //! | `client` | the client of one node: restarts, `open`, the history and locks |
 //! | `process` | one process, and the protocol |
-//! | `ending` | the final write and reads, and the property `nodes-serve` |
+//! | `ending` | the final write and reads |
 
 mod client;
 mod ending;
+mod environment;
 mod generator;
 mod process;
 
@@ -23,16 +25,15 @@ use squall_host::Mutex;
 use squall_record::{Fault, Name, micros};
 use squall_scenario::file::workload::{BALANCES, GeneratedWorkload, Generator};
 use squall_scenario::units::text::duration;
-use squall_workload::recorder::OperationEvent;
-use squall_workload::recorder::ReportedOperation;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, sleep};
 
-use super::Runner;
-use super::commands::containers;
-use crate::platform::CommandError;
+use crate::recorder::{OperationEvent, ReportedOperation};
 use client::{Client, RequestError};
 use generator::{OperationGenerator, Request};
+
+pub use ending::{ServingFailure, WorkloadEnd};
+pub use environment::{ClientCommand, ClientError, WorkloadEnvironment};
 
 /// The minimum of [`TimeLimit::Slow`].
 const SLOW_TIMEOUT: Duration = Duration::from_secs(30);
@@ -48,9 +49,13 @@ const BURSTS: [u32; 3] = [1, 2, 8];
 /// The probability that a maintenance function precedes an operation. A seed has one for each function.
 const MAINTENANCE_RATES: [f64; 3] = [0.01, 0.05, 0.3];
 
-pub(super) struct Workload<'a> {
-    runner: &'a Runner,
+/// A generated workload that has been set up.
+pub struct Workload<'a> {
+    environment: Box<dyn WorkloadEnvironment + 'a>,
     config: &'a GeneratedWorkload,
+    seed: u64,
+    /// How long the setup may take, and how long the final operations may keep failing.
+    startup_timeout: Duration,
     /// The host names of the nodes.
     nodes: Vec<String>,
     /// At least one client per node, in the order of `nodes`.
@@ -61,8 +66,9 @@ pub(super) struct Workload<'a> {
     stage: watch::Sender<Stage>,
 }
 
+/// The progress of the run. Stages are entered in this order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
+pub enum Stage {
     /// Operations are not part of the history.
     #[default]
     Setup,
@@ -100,11 +106,17 @@ struct WorkloadState {
 
 impl<'a> Workload<'a> {
     /// Prepares the system, and waits until every node has served a read.
-    pub(super) async fn set_up(
-        runner: &'a Runner,
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if there are no nodes, or if that does not succeed within `startup_timeout`.
+    pub async fn set_up(
+        environment: Box<dyn WorkloadEnvironment + 'a>,
         config: &'a GeneratedWorkload,
+        seed: u64,
+        startup_timeout: Duration,
     ) -> Result<Self, String> {
-        let workload = Self::new(runner, config);
+        let workload = Self::new(environment, config, seed, startup_timeout);
         if workload.nodes.is_empty() && !config.nodes.is_empty() {
             return Err("the services in `nodes` have no containers".to_owned());
         }
@@ -128,43 +140,58 @@ impl<'a> Workload<'a> {
     }
 
     /// Performs operations until [`Stage::Stopped`], and waits for those in progress.
-    pub(super) async fn run(&self) {
+    pub async fn run(&self) {
         let count = self.config.concurrency(self.nodes.len());
-        let burst = SeededRandom::new(self.runner.seed, "bursts").choose(&BURSTS);
+        let burst = SeededRandom::new(self.seed, "bursts").choose(&BURSTS);
         let period = self.config.interval().saturating_mul(count as u32 * burst);
         let clients = self.clients.iter().take(count).enumerate().map(async |(index, client)| {
-            let random = SeededRandom::new(self.runner.seed, &format!("client {index}"));
+            let random = SeededRandom::new(self.seed, &format!("client {index}"));
             self.run_client(&mut *client.lock().await, burst, period, random).await;
         });
         join_all(clients).await;
         for (name, result) in &self.state.lock().maintenance {
             if let Err(error) = result {
-                self.runner.journal.add_note(format!("`{name}` never succeeded: {error}"));
+                self.environment.add_note(format!("`{name}` never succeeded: {error}"));
             }
         }
     }
 
-    pub(super) fn enter(&self, next: Stage) {
+    pub fn enter(&self, next: Stage) {
         self.stage.send_modify(|stage| *stage = next.max(*stage));
     }
 
-    fn new(runner: &'a Runner, config: &'a GeneratedWorkload) -> Self {
-        let nodes = find_nodes(runner, config);
+    fn new(
+        environment: Box<dyn WorkloadEnvironment + 'a>,
+        config: &'a GeneratedWorkload,
+        seed: u64,
+        startup_timeout: Duration,
+    ) -> Self {
+        let nodes = environment.nodes();
         let count = config.concurrency(nodes.len()).max(nodes.len());
         let node = |index: usize| nodes.get(index % nodes.len().max(1)).cloned();
         let clients = (0..count).map(|index| AsyncMutex::new(Client::new(node(index)))).collect();
         let state = Mutex::new(WorkloadState {
-            generator: OperationGenerator::new(config.generate, runner.seed),
+            generator: OperationGenerator::new(config.generate, seed),
             sessions: 0,
             has_written: false,
-            timeout: config.timeout().unwrap_or(runner.scenario.system.startup_timeout),
+            timeout: config.timeout().unwrap_or(startup_timeout),
             hung: None,
             responded: BTreeSet::new(),
             maintenance: BTreeMap::new(),
             functions: BTreeMap::new(),
         });
         let (maintenance, stage) = Default::default();
-        Self { runner, config, nodes, clients, state, maintenance, stage }
+        Self {
+            environment,
+            config,
+            seed,
+            startup_timeout,
+            nodes,
+            clients,
+            state,
+            maintenance,
+            stage,
+        }
     }
 
     /// Checks that a client's node has the result of `setup`.
@@ -192,8 +219,8 @@ impl<'a> Workload<'a> {
         on: String,
         error: RequestError,
     ) -> Result<(), String> {
-        let limit = self.runner.scenario.system.startup_timeout;
-        if let Some(error @ CommandError::CannotStart(_)) = error.platform() {
+        let limit = self.startup_timeout;
+        if let Some(error) = error.platform().filter(|it| it.is_permanent) {
             return Err(format!("cannot run the client in {}: {error}", self.config.service.value));
         } else if start.elapsed() >= limit {
             let limit = duration(limit);
@@ -215,13 +242,13 @@ impl<'a> Workload<'a> {
         mut random: SeededRandom,
     ) {
         // Faults start at round times, so the bursts do not.
-        let offset = period.mul_f64(SeededRandom::new(self.runner.seed, "offset").unit());
-        let (start, mut backoff) = (self.runner.platform.now(), Duration::ZERO);
+        let offset = period.mul_f64(SeededRandom::new(self.seed, "offset").unit());
+        let (start, mut backoff) = (self.environment.now(), Duration::ZERO);
         for count in 0_u32.. {
             let pause = match (burst, count % burst) {
                 (1, _) => period.mul_f64(2.0 * random.unit()),
                 (_, 0) => {
-                    let elapsed = self.runner.platform.now() - start + offset;
+                    let elapsed = self.environment.now() - start + offset;
                     period - Duration::from_nanos_u128(elapsed.as_nanos() % period.as_nanos())
                 }
                 _ => Duration::ZERO,
@@ -229,7 +256,7 @@ impl<'a> Workload<'a> {
             tokio::select! {
                 biased;
                 () = self.reached(Stage::Stopped) => {}
-                () = self.runner.platform.sleep_precisely(pause.max(backoff)) => {}
+                () = self.environment.sleep_precisely(pause.max(backoff)) => {}
             }
             // An embedded store must not be killed, and must release its locks after `info`.
             let mut result = tokio::select! {
@@ -259,7 +286,7 @@ impl<'a> Workload<'a> {
         // Each function has its own stream, so removing one does not change when others are due.
         let round_seed = random.next();
         for name in &self.config.maintenance {
-            let rate = SeededRandom::new(self.runner.seed, name).choose(&MAINTENANCE_RATES);
+            let rate = SeededRandom::new(self.seed, name).choose(&MAINTENANCE_RATES);
             if SeededRandom::new(round_seed, name).chance(rate)
                 && let Ok(_guard) = self.maintenance.try_lock()
             {
@@ -304,8 +331,8 @@ impl<'a> Workload<'a> {
             return sleep(duration).map(|()| duration).await;
         }
         self.reached(Stage::Healed).await;
-        let duration =
-            duration + self.faults().iter().map(Fault::delay_max).max().unwrap_or_default();
+        let duration = duration
+            + self.environment.faults().iter().map(Fault::delay_max).max().unwrap_or_default();
         sleep(duration).await;
         self.state.lock().hung.get_or_insert_with(|| (f.to_owned(), duration));
         duration
@@ -313,7 +340,7 @@ impl<'a> Workload<'a> {
 
     /// Stops the operations and makes the run inconclusive, because a client violated the protocol.
     fn reject_client(&self, reason: &str) {
-        self.runner.journal.add_unsupported(&self.config.service, reason);
+        self.environment.reject_client(reason);
         if self.is_recording() {
             self.enter(Stage::Stopped);
         }
@@ -346,24 +373,11 @@ impl<'a> Workload<'a> {
     /// exact on every platform.
     fn record(&self, host: Name, event: OperationEvent) {
         if self.is_recording() {
-            let (at_us, source) = (micros(self.runner.platform.now()), "workload#1".into());
+            let (at_us, source) = (micros(self.environment.now()), "workload#1".into());
             let operation = ReportedOperation { at_us, host, source, writer: None, event };
-            self.runner.journal.reports().add_operation(operation);
+            self.environment.record(operation);
         }
     }
-}
-
-/// Returns the names of the nodes: that of a service, or those of its containers if it has several.
-fn find_nodes(runner: &Runner, config: &GeneratedWorkload) -> Vec<String> {
-    let services = runner.outline.units.iter().filter(|unit| config.is_node(&unit.name));
-    let names = services.flat_map(|unit| match unit.pods.as_slice() {
-        [_] => vec![unit.name.clone()],
-        _ => {
-            let all = containers(runner, &unit.name).unwrap_or_default();
-            all.into_iter().map(|(name, _)| name.to_string()).collect()
-        }
-    });
-    names.collect()
 }
 
 /// Pauses between attempts that began at `start`. The number of attempts is logarithmic in the time.
