@@ -84,13 +84,13 @@ pub(super) fn check(
         match &property.condition {
             PropertyCondition::Command { exec, .. } => lookup.command(&exec.target, &exec.command),
             PropertyCondition::Log { services, .. } => {
-                let patterns = services.iter().filter(|name| !outline.is_target(name));
+                let patterns = services.iter().filter(|name| !outline.has_name(name));
                 patterns.for_each(|pattern| lookup.pattern(pattern));
             }
         }
     }
     let exits = scenario.exits.iter().map(|(name, _)| name);
-    exits.filter(|name| !outline.is_target(name)).for_each(|pattern| lookup.pattern(pattern));
+    exits.filter(|name| !outline.has_name(name)).for_each(|pattern| lookup.pattern(pattern));
     let stopped = scenario.negative_control.iter().flatten();
     stopped.filter(|name| outline.unit(name).is_none()).for_each(|name| lookup.unknown(name));
     for phase in &scenario.phases {

@@ -49,6 +49,8 @@ pub struct OutlineUnit {
     /// Whether this service or workload runs to completion: a Job, or a service whose exit other
     /// services wait for.
     pub is_job: bool,
+    /// Whether its pods are called `NAME-NUMBER`, as those of a StatefulSet are.
+    pub has_numbered_pods: bool,
     /// The names that steps use for the pods or containers of this service or workload.
     pub pods: Vec<String>,
     /// The services or workloads that this one depends on, or that depend on it.
@@ -100,13 +102,24 @@ impl SystemOutline {
     /// Returns true if a step can target `name`: a service, workload, pod or node, or a replica
     /// `NAME-NUMBER` that scaling may create later.
     pub fn is_target(&self, name: &str) -> bool {
-        let is_numbered = name.rsplit_once('-').is_some_and(|(unit, number)| {
-            self.unit(unit).is_some() && number.parse::<u32>().is_ok()
-        });
         self.unit(name).is_some()
-            || is_numbered
+            || self.numbered_unit(name).is_some()
             || self.members.iter().any(|member| member.name == name)
             || self.nodes.iter().any(|node| node == name)
+    }
+
+    /// Returns true if a run record uses `name` for a service, workload, pod or node.
+    pub(super) fn has_name(&self, name: &str) -> bool {
+        let is_alias = self.numbered_unit(name).is_some_and(|unit| !unit.has_numbered_pods);
+        // Only Kubernetes has nodes, and its members have the names that steps use.
+        let is_container = self.nodes.is_empty() && self.members.iter().any(|it| it.name == name);
+        self.unit(name).is_some() || is_container || (self.is_target(name) && !is_alias)
+    }
+
+    /// Returns the service or workload `NAME` for `NAME-NUMBER`.
+    fn numbered_unit(&self, name: &str) -> Option<&OutlineUnit> {
+        let (unit, number) = name.rsplit_once('-')?;
+        self.unit(unit).filter(|_| number.parse::<u32>().is_ok())
     }
 
     pub(super) fn from_compose(plan: &compose::ComposePlan) -> Self {
@@ -173,7 +186,9 @@ impl SystemOutline {
             let numbers: Vec<u32> = (first..first + workload.replicas).collect();
             let unit = OutlineUnit::new(&workload.name, programs.collect(), &numbers);
             let is_job = workload.kind.is_job();
-            OutlineUnit { runs_images, is_job, ..unit }
+            let has_numbered_pods =
+                matches!(workload.kind, kubernetes::WorkloadKind::StatefulSet(_));
+            OutlineUnit { runs_images, is_job, has_numbered_pods, ..unit }
         });
         let node_ports = services.iter().flat_map(|service| &service.ports);
         let node_ports = node_ports.filter_map(|port| port.node_port.filter(|_| !port.udp));

@@ -403,6 +403,7 @@ phases:
       - {at: 2s, partition: {between: load, and: tow}}
       - {at: 3s, scale: {names-one-1: 2}}
       - {at: 4s, stop: one-1}
+exits: {one-1: never}
 ",
     );
     let Diagnostics(list) = plan.unwrap_err();
@@ -423,6 +424,7 @@ phases:
             "13: no service `other` exists in the system under test / it is a client; services: one, two",
             "14: no service `tow` exists in the system under test / did you mean `two`? services: one, two",
             "15: no service `names-one-1` exists in the system under test / services: one, two",
+            "17: no service `one-1` exists in the system under test / services: one, two",
         ]
     );
 }
