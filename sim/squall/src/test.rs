@@ -321,7 +321,11 @@ impl Test {
 
     /// Sets the quiet period that must follow healing, like the scenario key of this name. `None` turns
     /// the check off. Default: 30s that begin within 120s.
+    #[track_caller]
     pub fn recovery(&mut self, recovery: Option<Recovery>) -> &mut Self {
+        if let Some(Err(message)) = recovery.as_ref().map(Recovery::validate) {
+            report_error(&mut self.problems, message, "`None` turns the check off");
+        }
         self.scenario.recovery = recovery;
         self
     }

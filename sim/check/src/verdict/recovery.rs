@@ -138,7 +138,8 @@ impl<'a> QuietPeriod<'a> {
             }
             DisturbanceKind::Unready(pod) => {
                 let (name, status, after) = (&pod.name, &pod.status, after(cause.to_us));
-                let detail = format!("the status of {name} is `{status}` {after} after healing");
+                let detail =
+                    format!("{name} is not ready {after} after healing; its status is `{status}`");
                 (pod.host(), cause.to_us.min(self.end_us), detail)
             }
             DisturbanceKind::Requests(None) => {

@@ -60,6 +60,18 @@ impl Recovery {
     /// The most that restart backoffs add to [`Self::within`]. It is the kubelet's longest backoff.
     pub const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
+    /// Checks that the durations are within their bounds.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message that states the bounds.
+    pub fn validate(&self) -> Result<(), &'static str> {
+        if self.quiet.0 < Duration::from_secs(1) || self.duration_max() > Duration::from_hours(24) {
+            return Err("`recovery.quiet` must be at least 1s, and with `within` at most 24h");
+        }
+        Ok(())
+    }
+
     /// Returns the longest quiet period without restart backoffs. That of a baseline is this long.
     pub fn duration_max(&self) -> Duration {
         self.within.0.saturating_add(self.quiet.0)

@@ -254,6 +254,16 @@ fn permanent_fault_exempts_its_target_the_clients_and_health_checks() {
 }
 
 #[test]
+fn pause_is_permanent_until_all_its_containers_are_resumed() {
+    let mut run = Case::new(170).step("both", 5, ProcessAction::Pause).errors(5..170);
+    run.record.events.last_mut().unwrap().targets = vec!["api".into(), "db".into()];
+    let partial = run.step("db", 8, ProcessAction::Unpause);
+    assert_eq!(partial.against(&baseline()), "passed");
+    let resumed = partial.step("api", 9, ProcessAction::Unpause);
+    assert_eq!(resumed.against(&baseline()), "failed services-recover");
+}
+
+#[test]
 fn exit_after_ten_seconds_fails_if_it_needs_no_fault() {
     assert_eq!(Case::new(60).restart(9, 1).verdict(), "passed");
     assert_eq!(Case::new(60).restart(10, 1).verdict(), "failed no-unexpected-exit");

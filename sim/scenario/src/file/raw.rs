@@ -270,10 +270,7 @@ fn recovery(raw: Located<Either<bool, Recovery>>, problems: &mut FileProblems) -
         Either::Left(is_enabled) => is_enabled.then(Recovery::default)?,
         Either::Right(recovery) => recovery,
     };
-    if recovery.quiet.0 < Duration::from_secs(1)
-        || recovery.duration_max() > Duration::from_hours(24)
-    {
-        let message = "`recovery.quiet` must be at least 1s, and with `within` at most 24h";
+    if let Err(message) = recovery.validate() {
         problems.add_with_help(raw.line, message, "`recovery: false` turns the check off");
     }
     Some(recovery)
