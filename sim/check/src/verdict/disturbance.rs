@@ -1,6 +1,6 @@
 //! The periods in which a system is not quiet.
 
-use squall_record::{Fault, KubectlVerb, Name, Pod, ProcessAction};
+use squall_record::{Event, Fault, KubectlVerb, Name, Pod, ProcessAction};
 
 use super::run::{Exit, ONGOING};
 use super::{ExitRule, Run};
@@ -59,22 +59,33 @@ pub(super) fn all<'a>(run: &'a Run<'a>, from_us: u64, until_us: u64) -> Vec<Dist
         to_us: if it.exit.is_restarted { run.restart_us(it.life, it.exit) } else { ONGOING },
         kind: DisturbanceKind::Exit(it),
     }));
+    if permanent.is_empty() {
+        all.extend(unavailability(run, from_us));
+    }
+    all.retain(|it| it.to_us >= from_us && it.from_us <= until_us);
+    all.sort_by_key(|it| it.from_us);
+    all
+}
+
+/// Returns the periods in which a container is not ready, or a client has errors after `from_us`.
+fn unavailability<'a>(run: &'a Run<'a>, from_us: u64) -> Vec<Disturbance<'a>> {
+    let is_allowed = |container: &Name| run.exit_rule(container) == Some(ExitRule::Allowed);
+    let mut all = Vec::new();
     for history in run.record.pod_histories().into_values() {
         let ends_us = history.iter().skip(1).map(|(at_us, _)| *at_us).chain([ONGOING]);
         for (&(from_us, pod), to_us) in history.iter().zip(ends_us) {
-            let pod = pod.filter(|it| !it.ready && !it.is_terminating() && !is_exempt(&it.name));
+            let pod = pod.filter(|it| !it.ready && !it.is_terminating() && !is_allowed(&it.name));
             // Kubernetes lets only the pods of jobs finish.
-            let counts =
-                |it: &&Pod| if it.is_final { it.node.is_none() } else { permanent.is_empty() };
+            let counts = |it: &&Pod| !it.is_final || it.node.is_none();
             let Some(pod) = pod.filter(counts) else { continue };
             let (subject, kind) = (pod.workload.as_str(), DisturbanceKind::Unready(pod));
             all.push(Disturbance { subject, from_us, to_us, kind });
         }
     }
-    for client in run.rules.clients.iter().filter(|it| it.is_on_at_end && permanent.is_empty()) {
+    for client in run.rules.clients.iter().filter(|it| it.is_on_at_end) {
         all.extend(failed_requests(run, &client.name, from_us));
     }
-    for (index, request) in run.requests.iter().enumerate().filter(|_| permanent.is_empty()) {
+    for (index, request) in run.requests.iter().enumerate() {
         // A program may stop at any time, so its errors do not last until its next success.
         let operation = request.operation.as_ref().filter(|it| it.source == request.client);
         if request.is_reported()
@@ -86,8 +97,6 @@ pub(super) fn all<'a>(run: &'a Run<'a>, from_us: u64, until_us: u64) -> Vec<Dist
             all.push(Disturbance { subject, from_us: at_us, to_us: at_us, kind });
         }
     }
-    all.retain(|it| it.to_us >= from_us && it.from_us <= until_us);
-    all.sort_by_key(|it| it.from_us);
     all
 }
 
@@ -122,8 +131,8 @@ fn permanent_targets(run: &Run<'_>, until_us: u64) -> Vec<Name> {
         let is_permanent = match step.event.fault() {
             Some(fault @ (Fault::Process(ProcessAction::Pause) | Fault::PowerOff)) => {
                 let repairs = later.filter(|it| {
-                    it.event.starts_processes()
-                        || (*fault != Fault::PowerOff && it.event.is(ProcessAction::Unpause))
+                    let ends_pause = it.event.is(ProcessAction::Unpause) || terminates(&it.event);
+                    it.event.starts_processes() || (*fault != Fault::PowerOff && ends_pause)
                 });
                 // Repairs may name the same containers differently, or only some of them.
                 let is_left = |name: &Name| !repairs.clone().any(|it| it.targets.contains(name));
@@ -146,10 +155,7 @@ fn permanent_targets(run: &Run<'_>, until_us: u64) -> Vec<Name> {
     for (name, history) in run.record.pod_histories() {
         let state = history.iter().rfind(|(at_us, _)| *at_us <= until_us).and_then(|(_, pod)| *pod);
         let mut own = steps.iter().filter(|it| it.targets.contains(name)).map(|it| &it.event);
-        let last = own.rfind(|it| {
-            it.starts_processes()
-                || it.fault().is_some_and(|fault| fault.is_fault() && fault.ends_processes())
-        });
+        let last = own.rfind(|it| it.starts_processes() || terminates(it));
         if state.is_some_and(|pod| pod.is_final && pod.node.is_none())
             && last.is_some_and(|it| !it.starts_processes())
         {
@@ -157,4 +163,9 @@ fn permanent_targets(run: &Run<'_>, until_us: u64) -> Vec<Name> {
         }
     }
     targets
+}
+
+/// Returns true for a step that ends the processes of all its targets. Scaling does not.
+fn terminates(step: &Event) -> bool {
+    step.fault().is_some_and(|fault| fault.is_fault() && fault.ends_processes())
 }

@@ -238,11 +238,14 @@ fn permanent_fault_exempts_its_target_the_clients_and_health_checks() {
     let run = run.errors(5..60).state("api", 6, false, false);
     assert_eq!(run.verdict(), "passed");
     assert_eq!(run.clone().exit("api", 8, 1, true).verdict(), "passed");
+    assert_eq!(run.clone().exit("api", 7, 0, false).verdict(), "passed");
     assert_eq!(run.exit("api", 7, 1, false).verdict(), "failed services-recover");
     let restarted = Case::with_kill(170).state("db", 8, false, false);
     assert_eq!(restarted.against(&baseline()), "failed services-recover");
     let paused = Case::new(170).step("db", 5, ProcessAction::Pause).errors(5..170);
     assert_eq!(paused.against(&baseline()), "passed");
+    let killed = paused.clone().step("db", 8, ProcessAction::Kill).exit("db", 8, 137, true);
+    assert_eq!(killed.start("db", 9).against(&baseline()), "failed services-recover");
     let resumed = paused.step("db", 8, ProcessAction::Unpause);
     assert_eq!(resumed.against(&baseline()), "failed services-recover");
     let scaled = Case::new(170).step("api", 5, Fault::Scale(3)).exit("api", 7, 1, false);
