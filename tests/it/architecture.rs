@@ -359,7 +359,6 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-record",
                 "squall-report",
                 "squall-platform-simulated",
-                "squall-runner",
                 "squall-scenario",
                 "squall-testbed",
             ],

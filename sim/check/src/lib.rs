@@ -93,7 +93,7 @@ pub mod prelude {
 
 /// Converts a time to microseconds, the unit of a run record.
 pub fn us(time: Time) -> u64 {
-    u64::try_from(time.0.as_micros()).unwrap_or(u64::MAX)
+    squall_record::micros(time.0)
 }
 
 /// Adds the generic invariants to `registry`.

@@ -4,7 +4,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use squall_record::{Outcome, PropertyKind, RejectionKind};
-use squall_workload::recorder::{OperationEvent, text};
+use squall_workload::recorder::{OperationEvent, json_text};
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Message {
@@ -117,14 +117,14 @@ impl Message {
             return Ok(Self::UserEvent);
         }
         let mut take = |key| json.remove(key).unwrap_or_default();
-        let outcome = match text(take("type")).as_deref() {
+        let outcome = match json_text(take("type")).as_deref() {
             Some("invoke") => None,
             Some("ok") => Some(Outcome::Ok),
             Some("fail") => Some(Outcome::Failed),
             Some("info") => Some(Outcome::Indeterminate),
             _ => return Ok(Self::UserEvent),
         };
-        let process = match (text(take("process")), outcome) {
+        let process = match (json_text(take("process")), outcome) {
             (Some(process), _) => process,
             (None, None) => return Err("the operation has no `process`".to_owned()),
             (None, Some(_)) => return Ok(Self::UserEvent),
@@ -132,11 +132,11 @@ impl Message {
         Ok(Self::Operation(OperationEvent {
             process,
             outcome,
-            f: text(take("f")).ok_or("`f` is null")?,
+            f: json_text(take("f")).ok_or("`f` is null")?,
             value: take("value"),
             key: take("key"),
-            node: text(take("node")),
-            error: text(take("error")),
+            node: json_text(take("node")),
+            error: json_text(take("error")),
         }))
     }
 }

@@ -16,7 +16,6 @@ use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::disk::FileDamage;
 use squall_fault::{HostFault, Link, RuleHit, http};
 use squall_host::Program;
-use squall_host::command::CommandOutput;
 use squall_record::Contact;
 use squall_record::dump::ProcessStacks;
 use squall_yaml::Located;
@@ -25,6 +24,8 @@ use tokio::sync::{mpsc, oneshot};
 use squall_scenario::file::{
     FailpointEvent, KubectlCommand, ProcessAction, Scenario, ScenarioStep,
 };
+
+pub use squall_workload::command::{CommandError, CommandFuture, LineFilter};
 
 /// Hosts and the network between them, with fault injection.
 pub trait Platform: Send + Sync + 'static {
@@ -197,24 +198,6 @@ pub struct ContainerCommand {
     pub input: Option<mpsc::Receiver<String>>,
     /// Receives each line of stdout first. Default: all lines are recorded.
     pub stdout_filter: Option<LineFilter>,
-}
-
-/// Returns true if it has consumed a line, which is then neither recorded nor part of the result.
-pub type LineFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;
-
-/// A running command.
-pub type CommandFuture = BoxFuture<'static, Result<CommandOutput, CommandError>>;
-
-/// The reason why a command has no exit status.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CommandError {
-    #[error("the container is not running")]
-    NotRunning,
-    #[error("the container stopped while the command was running")]
-    ContainerStopped,
-    /// The command could not be started, for example because its program does not exist.
-    #[error("{0}")]
-    CannotStart(String),
 }
 
 /// An asynchronous operation on the system. The error is a user-facing message.

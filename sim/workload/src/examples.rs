@@ -8,6 +8,7 @@ use squall_record::HttpResult;
 const TEXTS_MAX: usize = 50;
 const SHOWN_MAX: usize = 3;
 
+/// The distinct prefixes of the response bodies of a run.
 #[derive(Debug, Default)]
 pub struct ResponseExamples {
     /// The 1-based index in `texts` of each body, by status.

@@ -28,12 +28,13 @@ use squall_scenario::units::text::duration;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, sleep};
 
+use crate::command::CommandError;
 use crate::recorder::{OperationEvent, ReportedOperation};
 use client::{Client, RequestError};
 use generator::{OperationGenerator, Request};
 
 pub use ending::{ServingFailure, WorkloadEnd};
-pub use environment::{ClientCommand, ClientError, WorkloadEnvironment};
+pub use environment::{ClientCommand, WorkloadEnvironment};
 
 /// The minimum of [`TimeLimit::Slow`].
 const SLOW_TIMEOUT: Duration = Duration::from_secs(30);
@@ -156,6 +157,7 @@ impl<'a> Workload<'a> {
         }
     }
 
+    /// Advances to `next`, unless a later stage has been entered.
     pub fn enter(&self, next: Stage) {
         self.stage.send_modify(|stage| *stage = next.max(*stage));
     }
@@ -220,7 +222,7 @@ impl<'a> Workload<'a> {
         error: RequestError,
     ) -> Result<(), String> {
         let limit = self.startup_timeout;
-        if let Some(error) = error.platform().filter(|it| it.is_permanent) {
+        if let Some(error @ CommandError::CannotStart(_)) = error.platform() {
             return Err(format!("cannot run the client in {}: {error}", self.config.service.value));
         } else if start.elapsed() >= limit {
             let limit = duration(limit);

@@ -22,7 +22,7 @@ use exchanges::ExchangeStore;
 
 pub use processes::HostProcess;
 use processes::ProcessTable;
-pub use reported::{OperationEvent, ReportedEvent, ReportedOperation, text};
+pub use reported::{OperationEvent, ReportedOperation, json_text};
 
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
 const NAMES_MAX: usize = 10_000;
@@ -217,6 +217,7 @@ impl Recorder {
         self.inner.lock().examples.for_requests(requests.iter().copied())
     }
 
+    /// Removes and returns the example response bodies.
     pub fn take_examples(&self) -> ResponseExamples {
         std::mem::take(&mut self.inner.lock().examples)
     }

@@ -10,7 +10,7 @@ use squall_container::hosts::HostId;
 use squall_host::command::WrittenFile;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample, RejectedSyscall};
-use squall_workload::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
+use squall_workload::recorder::{HostProcess, Recorder, ReportedOperation};
 use tokio::sync::Notify;
 
 use super::{Journal, micros, push_distinct};
@@ -61,6 +61,13 @@ pub(crate) struct Reports {
 struct LogSearch {
     pattern: Regex,
     matches: BTreeMap<String, PropertyExample>,
+}
+
+/// An event whose position in the history is recorded.
+#[derive(Debug)]
+enum ReportedEvent {
+    Operation(Box<ReportedOperation>),
+    Process(HostId, ProcessEvent),
 }
 
 impl Reports {

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use futures::future::{BoxFuture, FutureExt, TryFutureExt};
+use futures::future::BoxFuture;
 use squall_check::verdict::Check;
 use squall_record::{Fault, PropertyKind};
 use squall_scenario::file::GeneratedWorkload;
 use squall_workload::generated::{
-    ClientCommand, ClientError, ServingFailure, Workload, WorkloadEnd, WorkloadEnvironment,
+    ClientCommand, ServingFailure, Workload, WorkloadEnd, WorkloadEnvironment,
 };
 use squall_workload::recorder::ReportedOperation;
 use tokio::sync::mpsc;
@@ -84,7 +84,7 @@ impl WorkloadEnvironment for RunEnvironment<'_> {
         &self,
         input: mpsc::Receiver<String>,
         take_line: LineFilter,
-    ) -> Result<ClientCommand, ClientError> {
+    ) -> Result<ClientCommand, CommandError> {
         let all = containers(self.runner, &self.config.service)?;
         let (container, host) = all.into_iter().next().ok_or(CommandError::NotRunning)?;
         let id = self.runner.journal.reports().add_command(LABEL);
@@ -95,7 +95,7 @@ impl WorkloadEnvironment for RunEnvironment<'_> {
             input: Some(input),
             stdout_filter: Some(take_line),
         };
-        let exit = self.runner.platform.run_command(host, command).err_into().boxed();
+        let exit = self.runner.platform.run_command(host, command);
         Ok(ClientCommand { container, id, exit })
     }
 
@@ -114,12 +114,5 @@ impl WorkloadEnvironment for RunEnvironment<'_> {
 
     fn reject_client(&self, reason: &str) {
         self.runner.journal.add_unsupported(&self.config.service, reason);
-    }
-}
-
-impl From<CommandError> for ClientError {
-    fn from(error: CommandError) -> Self {
-        let is_permanent = matches!(error, CommandError::CannotStart(_));
-        Self { message: error.to_string(), is_permanent }
     }
 }

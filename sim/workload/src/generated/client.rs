@@ -9,7 +9,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::generator::Request;
 use super::process::{ClientProcess, NoResponse};
-use super::{ClientError, Stage, TimeLimit, Workload};
+use super::{Stage, TimeLimit, Workload};
+use crate::command::CommandError;
 use crate::recorder::OperationEvent;
 
 /// The number of renewals during the time of one lease.
@@ -42,7 +43,7 @@ pub(super) enum RequestError {
 
 impl RequestError {
     /// Returns the error of the platform, if it could not run the client.
-    pub(super) fn platform(&self) -> Option<&ClientError> {
+    pub(super) fn platform(&self) -> Option<&CommandError> {
         match self {
             Self::NoResponse(NoResponse::Platform(error)) => Some(error),
             Self::NotOpen(error) => error.platform(),
@@ -241,8 +242,7 @@ impl Client {
         limit: TimeLimit,
     ) -> Result<Option<Value>, RequestError> {
         let session = self.session.take();
-        let process =
-            self.process.take().ok_or_else(|| NoResponse::Platform(ClientError::not_running()))?;
+        let process = self.process.take().ok_or(NoResponse::Platform(CommandError::NotRunning))?;
         let (process, response) = process.request(line, workload.expire(f, limit)).await?;
         workload.state.lock().responded.insert(f.to_owned());
         self.process = Some(process);

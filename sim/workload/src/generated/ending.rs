@@ -15,9 +15,9 @@ use super::{TimeLimit, Workload, pause_since};
 
 /// The result of the final operations.
 pub struct WorkloadEnd {
-    /// `None` if the nodes served.
+    /// `None` if every final operation succeeded.
     pub serving_failure: Option<ServingFailure>,
-    /// The reason if the checker could pass because the phases tested nothing.
+    /// Why the history is insufficient for the checker, if it is.
     pub untested_reason: Option<String>,
 }
 
@@ -25,11 +25,8 @@ pub struct WorkloadEnd {
 pub enum ServingFailure {
     /// The platform, the client or a fault may be the cause.
     Inconclusive(String),
-    Violation {
-        detail: String,
-        example: PropertyExample,
-        symptom: Symptom,
-    },
+    /// The system is the cause.
+    Violation { detail: String, example: PropertyExample, symptom: Symptom },
 }
 
 /// A request that did not succeed after healing.

@@ -1,13 +1,12 @@
 //! What a generated workload needs from the run that it is part of.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use squall_host::command::CommandOutput;
 use squall_record::{Fault, Name};
 use tokio::sync::mpsc;
 
+use crate::command::{CommandError, CommandFuture, LineFilter};
 use crate::recorder::ReportedOperation;
 
 /// The containers, the clock and the record of a run.
@@ -29,8 +28,8 @@ pub trait WorkloadEnvironment: Send + Sync {
     fn start_client(
         &self,
         input: mpsc::Receiver<String>,
-        take_line: Arc<dyn Fn(&str) -> bool + Send + Sync>,
-    ) -> Result<ClientCommand, ClientError>;
+        take_line: LineFilter,
+    ) -> Result<ClientCommand, CommandError>;
 
     /// Adds a line to the log, as if the process had printed it.
     fn log(&self, command: &ClientCommand, text: &str);
@@ -38,6 +37,7 @@ pub trait WorkloadEnvironment: Send + Sync {
     /// Adds an invocation or completion to the history.
     fn record(&self, operation: ReportedOperation);
 
+    /// Adds a note to the summary.
     fn add_note(&self, note: String);
 
     /// Makes the run inconclusive, because the client violated the protocol.
@@ -49,20 +49,5 @@ pub struct ClientCommand {
     pub container: Name,
     /// Identifies the process within the run.
     pub id: u32,
-    pub exit: BoxFuture<'static, Result<CommandOutput, ClientError>>,
-}
-
-/// The reason why the platform could not run the client program.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{message}")]
-pub struct ClientError {
-    pub message: String,
-    /// False if another attempt may succeed, as when the container is not running.
-    pub is_permanent: bool,
-}
-
-impl ClientError {
-    pub(super) fn not_running() -> Self {
-        Self { message: "the container is not running".to_owned(), is_permanent: false }
-    }
+    pub exit: CommandFuture,
 }

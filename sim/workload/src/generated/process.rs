@@ -11,13 +11,14 @@ use squall_record::Outcome;
 use squall_scenario::units::text::duration;
 use tokio::sync::mpsc;
 
-use super::{ClientCommand, ClientError, Workload};
+use super::{ClientCommand, Workload};
+use crate::command::CommandError;
 
 /// A client process. Dropping it kills the process.
 pub(super) struct ClientProcess {
-    pub(super) command: ClientCommand,
     requests: mpsc::Sender<String>,
     responses: mpsc::Receiver<Response>,
+    pub(super) command: ClientCommand,
 }
 
 /// A line of stdout that completes a request.
@@ -47,7 +48,7 @@ pub(super) enum NoResponse {
     #[error("the client exited with status {0}{separator}{1}", separator = if .1.is_empty() { "" } else { ": " })]
     Exited(i32, String),
     #[error("cannot run the client: {0}")]
-    Platform(ClientError),
+    Platform(CommandError),
 }
 
 impl ClientProcess {
@@ -58,7 +59,7 @@ impl ClientProcess {
             Response::parse(line).map(|response| drop(sender.try_send(response))).is_some()
         };
         let command = workload.environment.start_client(input, Arc::new(take_response));
-        Ok(Self { command: command.map_err(NoResponse::Platform)?, requests, responses })
+        Ok(Self { requests, responses, command: command.map_err(NoResponse::Platform)? })
     }
 
     /// Returns this process unless it has exited. An unrequested response stops the workload and makes
@@ -111,7 +112,7 @@ impl Response {
     }
 
     pub(super) fn error(&self) -> Option<String> {
-        crate::recorder::text(self.error.clone())
+        crate::recorder::json_text(self.error.clone())
     }
 }
 

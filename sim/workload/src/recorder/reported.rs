@@ -10,13 +10,6 @@ use super::{HostProcess, Recorder};
 /// Maximum number of requests and operations in a run.
 const OPERATIONS_MAX: usize = 5_000_000;
 
-/// An event whose position in the history is recorded.
-#[derive(Debug)]
-pub enum ReportedEvent {
-    Operation(Box<ReportedOperation>),
-    Process(HostId, ProcessEvent),
-}
-
 /// An invocation or completion, with its origin.
 #[derive(Debug)]
 pub struct ReportedOperation {
@@ -42,7 +35,7 @@ pub struct OperationEvent {
 }
 
 /// Returns a string without its quotes, another value as JSON, and `None` for null.
-pub fn text(value: Value) -> Option<String> {
+pub fn json_text(value: Value) -> Option<String> {
     match value {
         Value::Null => None,
         Value::String(text) => Some(text),
@@ -51,6 +44,7 @@ pub fn text(value: Value) -> Option<String> {
 }
 
 impl Recorder {
+    /// Records the position of a process event in the history.
     pub fn record_process(&self, host: HostId, event: ProcessEvent) {
         let inner = &mut *self.inner.lock();
         inner.processes.record_event(host, event, inner.next_index);
