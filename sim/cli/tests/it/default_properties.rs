@@ -99,6 +99,16 @@ fn exit_after_a_fault_fails_only_if_the_baseline_has_one_too() {
 
 #[test]
 #[needs(GUESTS)]
+fn negative_control_ends_a_workload_after_five_minutes() {
+    for (seconds, verdict) in [(290, "inconclusive"), (310, "passed")] {
+        let scenario = format!("workload: {{service: tests, name: t, command: sleep {seconds}}}");
+        let run = run(&format!("sleeps-{seconds}"), "", "sleep 9999", &scenario);
+        assert_eq!(run.expect(verdict, "t exits with 0")["passed"], true);
+    }
+}
+
+#[test]
+#[needs(GUESTS)]
 fn command_that_passes_without_the_services_is_inconclusive() {
     for (name, command, setting, verdict) in [
         ("needs-web", "http get web", "", "passed"),

@@ -8,6 +8,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use squall_check::symptom::{error_message, failed_test_message};
+use squall_check::verdict::Control;
 use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
@@ -61,6 +62,9 @@ pub(super) struct CommandRunner<'a> {
     /// of its fault succeeded.
     remaining_undos: Mutex<Vec<(ExecStep, bool)>>,
 }
+
+/// The longest `within` of a command in the negative control, where tests that retry never end.
+const CONTROL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How long a command without `within` may continue after the last phase.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
@@ -228,8 +232,10 @@ impl<'a> CommandRunner<'a> {
     }
 
     async fn run_and_check(&self, exec: &ExecStep) {
+        let is_negative_control = self.runner.scenario.control == Some(Control::Negative);
         let limit = async {
             match exec.within {
+                Some(limit) if is_negative_control => sleep(limit.0.min(CONTROL_TIMEOUT)).await,
                 Some(limit) => sleep(limit.0).await,
                 None => self.drain_timeout().await,
             }
