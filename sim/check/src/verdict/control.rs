@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use squall_record::{RunRecord, Summary};
+use squall_record::{Invariant, PropertyKind, RunRecord, Summary};
 
-use super::{CheckResult, CheckRow, Rules, Run, disturbance, unsupported};
+use super::{
+    CheckResult, CheckRow, Rules, Run, crashes, disturbance, is_decided_here, unsupported,
+};
 use crate::us;
 
 /// A run of the scenario without faults, to which the verdict compares a run.
@@ -57,9 +59,7 @@ impl ControlResult {
             let last = all.filter(|it| it.depends_on_baseline() && it.to_us > from_us);
             disturbed.extend(last.map(|it| it.subject.to_owned()));
         }
-        let (serves, results) = (serves(&run), declared_results(summary));
-        let has_failed = summary.invariants.iter().any(|it| it.passed == Some(false));
-        let works = serves && !has_failed && exits.iter().all(|it| !it.is_error());
+        let (works, results) = (works(&run), declared_results(summary));
         let syscalls = record.rejected_syscalls.iter().filter(|_| works);
         let has_errors = !disturbed.is_empty() || exiting.clone().next().is_some();
         let interference = record.overload.as_ref().or(summary.unsupported.first());
@@ -67,7 +67,7 @@ impl ControlResult {
             interference: interference.filter(|_| has_errors).cloned(),
             exiting_services: exiting.map(|it| run.service(it.life.container).to_owned()).collect(),
             disturbed,
-            serves,
+            serves: serves(&run),
             passes: !results.is_empty() && results.iter().all(|it| *it == Some(true)),
             unmet: summary.unmet.iter().map(|it| it.name.clone()).collect(),
             tolerated_syscalls: syscalls.map(|it| unsupported::identity(&run, it)).collect(),
@@ -107,6 +107,23 @@ pub(super) fn checks_can_fail(run: &Run<'_>) -> CheckResult {
 pub(super) fn serves(run: &Run<'_>) -> bool {
     let mut sent = run.requests.iter().filter(|it| !it.is_reported()).peekable();
     run.has_started() && (sent.peek().is_none() || sent.any(|it| !run.is_error(it)))
+}
+
+/// Returns true if the system started, nothing crashed, no container exited with an error, no command
+/// failed, and a request or operation succeeded. If the run has none, no check may have failed.
+pub(super) fn works(run: &Run<'_>) -> bool {
+    let results = run.record.summary.invariants.iter();
+    let mut failed = results.filter(|it| it.passed == Some(false) && !is_decided_here(it));
+    let is_command =
+        |it: &Invariant| it.property.as_ref().is_some_and(|it| it.kind == PropertyKind::Command);
+    let has_success = match run.requests {
+        [] => failed.next().is_none(),
+        all => all.iter().any(|it| !run.is_error(it)) && !failed.any(is_command),
+    };
+    has_success
+        && run.has_started()
+        && crashes::all(run).next().is_none()
+        && run.exits().iter().all(|it| !it.is_error())
 }
 
 /// Returns the results of the checks that the scenario declares.

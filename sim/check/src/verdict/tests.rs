@@ -327,12 +327,28 @@ fn failure_after_an_unsupported_syscall_needs_a_baseline_that_works_with_it() {
     use RejectionKind::{Probed, Unsupported};
     let fails = |run: Case, kind| run.syscall(kind).declared("set", Some(false));
     assert_eq!(Case::new(20).syscall(Unsupported).verdict(), "passed");
-    assert_eq!(fails(Case::new(20), Unsupported).verdict(), "inconclusive");
+    assert_eq!(fails(Case::new(20), Unsupported).verdict(), "failed");
+    assert_eq!(
+        fails(Case::new(20).errors(0..20), Unsupported).verdict(),
+        "inconclusive system-serves"
+    );
+    assert_eq!(fails(Case::new(60).restart(3, 1), Unsupported).verdict(), "inconclusive");
+    let crash = Event::ProcessCrashed { program: "worker".into(), signal: "SIGABRT".into() };
+    let crashed = Case::new(20).syscall(Unsupported).event("api", 3, crash);
+    assert_eq!(crashed.verdict(), "inconclusive no-crash");
+    let mut command = fails(Case::new(20), Unsupported);
+    command.record.summary.invariants[0].property =
+        Some(Property { kind: PropertyKind::Command, location: None, example: None });
+    assert_eq!(command.verdict(), "inconclusive");
+    let mut without_requests = fails(Case::new(20), Unsupported);
+    without_requests.record.requests.clear();
+    assert_eq!(without_requests.verdict(), "inconclusive");
     assert_eq!(fails(Case::new(20), Probed).verdict(), "failed");
     let run = fails(Case::with_kill(60), Unsupported);
     assert_eq!(run.against(&baseline()), "inconclusive");
     assert_eq!(run.against(&baseline().syscall(Unsupported)), "failed");
-    assert_eq!(run.against(&fails(baseline(), Unsupported)), "inconclusive");
+    assert_eq!(run.against(&fails(baseline(), Unsupported)), "failed");
+    assert_eq!(run.against(&baseline().syscall(Unsupported).errors(0..170)), "inconclusive");
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub(super) fn possible_causes(
             (RejectionKind::Probed | RejectionKind::Denied, _) if serves => continue,
             (RejectionKind::Denied, _) => false,
             _ if !has_failed => false,
-            _ if run.first_fault_us.is_none() => true,
+            _ if run.first_fault_us.is_none() => !control::works(run),
             (_, Some(baseline)) => !baseline.tolerated_syscalls.contains(&identity(run, call)),
             (_, None) => return Err(Control::Baseline),
         };
