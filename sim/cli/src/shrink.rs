@@ -120,8 +120,6 @@ pub(crate) fn minimize<'a>(
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.expected_failures.clear();
     (scenario.allow_failure, scenario.finding) = (None, None);
-    // Use the file's value, not that of `--explore`, so that the result needs effective faults to pass.
-    scenario.allow_ineffective_faults = testbed.base().scenario.allow_ineffective_faults;
     scenario.seed = Some(seed);
     file.check_paths(&scenario)?;
     let interrupt = InterruptSignal::new().map_err(simulator_error)?;

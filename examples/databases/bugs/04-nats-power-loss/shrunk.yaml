@@ -8,6 +8,7 @@
 scenario: nats-power-loss-shrunk
 description: "Shrunk from nats-power-loss at seed 4: set fails."
 seed: 4
+allow_ineffective_faults: true
 expected: {failures: ["set: lost", "nodes-serve: write: TimeoutError('timed out')"]}
 
 finding:

@@ -8,6 +8,7 @@
 scenario: pysyncobj-term-shrunk
 description: "Shrunk from pysyncobj-term at seed 25: set fails."
 seed: 25
+allow_ineffective_faults: true
 expected: {failures: "set: lost"}
 
 finding:

@@ -8,6 +8,7 @@
 scenario: etcd-lease-shrunk
 description: "Shrunk from etcd-lease at seed 9: lock fails."
 seed: 9
+allow_ineffective_faults: true
 expected: {failures: "lock: two-holders"}
 
 finding:

@@ -8,6 +8,7 @@
 scenario: etcd-single-member-shrunk
 description: "Shrunk from etcd-single-member at seed 25: set fails."
 seed: 25
+allow_ineffective_faults: true
 expected: {failures: "set: lost"}
 
 finding:

@@ -8,6 +8,7 @@
 scenario: nats-bit-flip-shrunk
 description: "Shrunk from nats-bit-flip at seed 28: set fails."
 seed: 28
+allow_ineffective_faults: true
 expected: {failures: "set: lost"}
 
 finding:

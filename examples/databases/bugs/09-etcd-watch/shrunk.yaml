@@ -8,6 +8,7 @@
 scenario: etcd-watch-shrunk
 description: "Shrunk from etcd-watch at seed 50011: set fails."
 seed: 50011
+allow_ineffective_faults: true
 expected: {failures: "set: duplicated"}
 
 finding:

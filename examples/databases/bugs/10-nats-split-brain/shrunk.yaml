@@ -8,6 +8,7 @@
 scenario: nats-split-brain-shrunk
 description: "Shrunk from nats-split-brain at seed 40113: set fails."
 seed: 40113
+allow_ineffective_faults: true
 expected: {failures: "set: lost"}
 
 finding:

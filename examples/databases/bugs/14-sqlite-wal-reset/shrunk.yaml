@@ -8,6 +8,7 @@
 scenario: sqlite-wal-reset-shrunk
 description: "Shrunk from sqlite-wal-reset at seed 40033: set fails."
 seed: 40033
+allow_ineffective_faults: true
 expected: {failures: "set: lost"}
 
 finding:

@@ -90,6 +90,9 @@ impl<'a> ShrunkFile<'a> {
         scenario.name =
             origin::file_stem(&scenario.name, run.selection.variant.as_deref()) + "-shrunk";
         scenario.verdict = Verdict::Failed;
+        // With this key, a sweep reports a run without faults as having no effect.
+        let has_faults = scenario.steps().any(|step| step.action.is_fault());
+        scenario.allow_ineffective_faults &= has_faults;
         // A simulator error is not a check, so it is neither a finding nor an expected failure.
         scenario.finding = (!trace_hash.is_empty()).then(|| finding.clone());
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());

@@ -58,6 +58,17 @@ fn scenario_printed_by_init_passes_if_its_generated_faults_have_no_effect() {
 }
 
 #[test]
+fn shrunk_scenario_allows_ineffective_faults_if_it_has_generated_ones() {
+    for (name, success, has_faults) in [("fault", "100%", true), ("no-fault", "'< 1%'", false)] {
+        let directory = web(&format!("explore-shrunk-{name}"), &EXPLORING.replace("100%", success));
+        let line = "shrink scenario.yaml --explore --seed 3 --max-runs 8 --jobs 1";
+        expect_status(&directory, line, 1);
+        let text = read(&directory, "scenario-shrunk.yaml");
+        assert_eq!(text.contains("allow_ineffective_faults: true"), has_faults, "{text}");
+    }
+}
+
+#[test]
 fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
     let directory = web("explore-none", "  - {phase: p, for: 1s}\n");
     for line in ["run scenario.yaml --explore", "shrink scenario.yaml --explore"] {
