@@ -1,4 +1,4 @@
-//! DNS faults on one host: lookups that fail or return random addresses.
+//! DNS faults on one host: lookups that fail or return wrong addresses.
 
 use std::fmt;
 
@@ -27,6 +27,9 @@ pub enum DnsEffect {
     Error,
     /// The name server returns a random address.
     Random,
+    /// The name server returns the address of a host that accepts connections on common ports, and
+    /// never responds or closes them. Simulation only.
+    Unresponsive,
 }
 
 impl fmt::Display for DnsRule {
@@ -34,6 +37,7 @@ impl fmt::Display for DnsRule {
         f.write_str(match self.effect {
             DnsEffect::Error => "fails",
             DnsEffect::Random => "returns random addresses",
+            DnsEffect::Unresponsive => "returns a host that never responds",
         })?;
         if !self.patterns.is_empty() {
             write!(f, " for {}", self.patterns.join(", "))?;

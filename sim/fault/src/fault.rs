@@ -69,6 +69,17 @@ impl Fault {
         }
     }
 
+    /// Returns true if the fault discards the files of a container that are not in a lasting volume.
+    pub fn replaces_container(&self) -> bool {
+        matches!(
+            self,
+            Self::Process(ProcessAction::Recreate)
+                | Self::Damage(FileDamage::Wipe)
+                | Self::Scale(_)
+                | Self::Kubectl(_)
+        )
+    }
+
     /// Returns true if the seed selects the packets or messages that the fault affects.
     pub fn depends_on_chance(&self) -> bool {
         use LinkFault::{Corrupt, Duplicate, Loss, Reorder};

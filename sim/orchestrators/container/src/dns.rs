@@ -165,6 +165,11 @@ impl DnsZone {
         Some(addresses)
     }
 
+    /// Sets the address for `DnsEffect::Unresponsive` to the result of `start`, unless it has one.
+    pub fn init_unresponsive_host(&self, start: impl FnOnce() -> IpAddr) {
+        self.faults.unresponsive_host.get_or_init(start);
+    }
+
     /// Replaces the fault rules for one client's queries. The random source generates the addresses
     /// for `DnsEffect::Random`.
     pub fn set_faults(&self, client: IpAddr, rules: Vec<DnsRule>, random: RandomSource) {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_compose::plan as compose;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
+use squall_fault::dns::DnsEffect;
 use squall_fault::{Fault, HostFault, LinkFault, PodFault};
 use squall_host::{Diagnostic, Origin};
 use squall_platform_common::needs::{self, NetworkRequirement};
@@ -88,6 +89,7 @@ enum Requirement {
     Clock,
     Volume,
     Disk,
+    UnresponsiveHost,
     Simulation,
 }
 
@@ -107,6 +109,7 @@ impl Requirement {
                 help("run it in the simulation, or omit it in a variant for Docker")
             }
             Self::Volume => missing(&["mkfs.ext4", "debugfs", "losetup"]),
+            Self::UnresponsiveHost => help("only the simulation has a host that never responds"),
             Self::Disk => help(
                 "containers share this machine's disk; the only supported disk fault is `full` for a whole volume",
             ),
@@ -177,6 +180,9 @@ fn host_requirement(fault: &HostFault) -> StepRequirement {
     let needs = match fault {
         HostFault::Stress(_) => Requirement::Nothing,
         HostFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => Requirement::Port,
+        HostFault::Dns(rules) if rules.iter().any(|it| it.effect == DnsEffect::Unresponsive) => {
+            Requirement::UnresponsiveHost
+        }
         HostFault::Http(_) | HostFault::Dns(_) => Requirement::Network(NetworkRequirement::Packets),
         HostFault::Clock(_) => Requirement::Clock,
         HostFault::Disk(rules) if rules.iter().all(is_full) => Requirement::Volume,

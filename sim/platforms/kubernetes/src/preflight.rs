@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use squall_chaos::{ChaosExperiment, ChaosTarget, LinkPeer, PodSelection, SelectionMode};
+use squall_fault::dns::DnsEffect;
 use squall_fault::{Fault, HostFault, PodFault};
 use squall_host::{Diagnostic, Origin};
 use squall_kubernetes::KubePlan;
@@ -296,6 +297,9 @@ fn host_requirement(fault: &HostFault) -> Option<StepRequirement> {
         HostFault::Stress(_) => return None,
         HostFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => {
             Err("set the `port` to which the fault applies".to_owned())
+        }
+        HostFault::Dns(rules) if rules.iter().any(|it| it.effect == DnsEffect::Unresponsive) => {
+            Err(HELP_OTHER_PLATFORM.to_owned())
         }
         HostFault::Http(_) | HostFault::Dns(_) => Ok(NodeRequirement::LocalNodes),
         HostFault::Disk(_) | HostFault::Clock(_) => Err(HELP_OTHER_PLATFORM.to_owned()),

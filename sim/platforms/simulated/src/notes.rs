@@ -46,13 +46,16 @@ pub(crate) fn describe_wrong_port(wrong_port: &WrongPort) -> String {
     format!("{host}: nothing listens on port {port}, but clients connected to it {times}{listens}")
 }
 
-/// Returns a note for each service that looked up names that never had an address.
-pub(crate) fn unknown_names(record: &RunRecord, unknown: &UnknownNames) -> BTreeSet<String> {
-    let pods = Pods::new(&record.changes);
-    let notes = unknown
-        .iter()
-        .filter_map(|(host, names)| describe_unknown_names(pods.service(host.as_str()), names));
-    notes.collect()
+/// Records the names that never had an address, and adds a note for each service.
+pub(crate) fn add_unknown_names(record: &mut RunRecord, unknown: UnknownNames) {
+    let (pods, mut by_service) = (Pods::new(&record.changes), BTreeMap::<_, BTreeSet<_>>::new());
+    for (host, names) in unknown.into_iter().filter(|(_, names)| !names.is_empty()) {
+        by_service.entry(pods.service(host.as_str()).to_owned()).or_default().extend(names);
+    }
+    for (service, names) in by_service {
+        record.summary.notes.extend(describe_unknown_names(&service, &names));
+        record.unknown_names.insert(service, Vec::from_iter(names));
+    }
 }
 
 /// Describes a call that shows that the peer of a TCP connection cannot be reached.

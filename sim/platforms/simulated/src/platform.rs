@@ -22,7 +22,7 @@ use squall_container::HostManager;
 use squall_container::dns::{self, DnsZone};
 use squall_container::hosts::{ContainerExit, HostId, HostSignal, NetworkAttachment};
 use squall_engine::{Control, HostSpec};
-use squall_fault::dns::DnsRule;
+use squall_fault::dns::{DnsEffect, DnsRule};
 use squall_fault::http::HttpRule;
 use squall_fault::{HostFault, Link, RuleHit, disk};
 use squall_guest::{GuestHandle, SandboxCache};
@@ -432,6 +432,9 @@ impl Platform for SimulatedPlatform {
                 self.apply_http_rules(host);
             }
             HostFault::Dns(rules) => {
+                if rules.iter().any(|rule| rule.effect == DnsEffect::Unresponsive) {
+                    self.zone.init_unresponsive_host(|| self.start_unresponsive_host());
+                }
                 self.change(host, |host| host.dns = rules);
                 self.apply_dns_rules(host);
             }

@@ -164,7 +164,7 @@ pub fn run_plan(
     };
     let mut record = runner_outcome.into_record(measurements, journal);
     record.summary.invariants.extend(shell_check);
-    record.summary.notes.extend(notes::unknown_names(&record, &unknown_names));
+    notes::add_unknown_names(&mut record, unknown_names);
     add_plan_facts(&mut record, plan);
     observers.add_to(&mut record, plan, options, &outcome.wrong_ports);
     Ok(record)

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::OnceLock;
 
 use squall_fault::dns::{DnsEffect, DnsRule};
 use squall_host::Mutex;
@@ -18,26 +19,29 @@ pub(super) const TTL_S: u32 = 10;
 pub type RandomSource = Box<dyn FnMut() -> u64 + Send>;
 
 #[derive(Default)]
-pub(super) struct QueryFaults(Mutex<BTreeMap<IpAddr, (Vec<DnsRule>, RandomSource)>>);
+pub(super) struct QueryFaults {
+    by_client: Mutex<BTreeMap<IpAddr, (Vec<DnsRule>, RandomSource)>>,
+    pub(super) unresponsive_host: OnceLock<IpAddr>,
+}
 
 pub(super) enum QueryFault {
     Error,
-    /// One IPv4 and one IPv6 address. The query type selects which is returned.
+    /// The query type selects which of the addresses are returned.
     Addresses(Vec<IpAddr>),
 }
 
 impl QueryFaults {
     pub(super) fn set(&self, client: IpAddr, rules: Vec<DnsRule>, random: RandomSource) {
         if rules.is_empty() {
-            self.0.lock().remove(&client);
+            self.by_client.lock().remove(&client);
         } else {
-            self.0.lock().insert(client, (rules, random));
+            self.by_client.lock().insert(client, (rules, random));
         }
     }
 
     /// Returns the fault for a query, from the first matching rule. `name` must be lowercase.
     pub(super) fn fault_for(&self, client: IpAddr, name: &str) -> Option<QueryFault> {
-        let mut faults = self.0.lock();
+        let mut faults = self.by_client.lock();
         let (rules, random) = faults.get_mut(&client)?;
         let matches_name = |glob: &String| pattern::text(&glob.to_ascii_lowercase(), name);
         let applies =
@@ -46,6 +50,9 @@ impl QueryFaults {
         rule.hit.set();
         match rule.effect {
             DnsEffect::Error => Some(QueryFault::Error),
+            DnsEffect::Unresponsive => {
+                Some(QueryFault::Addresses(Vec::from_iter(self.unresponsive_host.get().copied())))
+            }
             DnsEffect::Random => {
                 let [high, low] = [random(), random()];
                 let v4 = (high as u32).to_be_bytes();

@@ -1,6 +1,8 @@
 //! Applies power loss and the rules of DNS and HTTP faults, and records the activity of a fault's
 //! target.
 
+use std::net::{IpAddr, Ipv4Addr};
+
 use squall_container::hosts::HostId;
 use squall_fault::SeededRandom;
 use squall_fault::http::HttpRule;
@@ -39,6 +41,23 @@ impl SimulatedPlatform {
                 }
             });
         }
+    }
+
+    /// Starts a host whose kernel accepts connections that no program reads, and returns its address.
+    pub(super) fn start_unresponsive_host(&self) -> IpAddr {
+        /// The ports of HTTP, SMTP, LDAP, AMQP, common databases and OpenTelemetry.
+        const PORTS: [u16; 18] = [
+            25, 80, 389, 443, 465, 587, 636, 3306, 4317, 4318, 5432, 5671, 5672, 6379, 8000, 8080,
+            8443, 27017,
+        ];
+        let (_, address) = self.start_outside("unresponsive-host", |host| {
+            Box::pin(async move {
+                let listen = |port| host.net.listen((Ipv4Addr::UNSPECIFIED, port).into());
+                let _listeners = PORTS.into_iter().map(listen).collect::<Result<Vec<_>, _>>()?;
+                std::future::pending().await
+            })
+        });
+        address
     }
 
     /// Applies the host's DNS fault rules to the name server.

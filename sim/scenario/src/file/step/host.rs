@@ -91,10 +91,11 @@ impl RawClockFault {
     }
 }
 
-/// A DNS fault: lookups fail or return random addresses.
+/// A DNS fault: lookups fail or return wrong addresses.
 #[derive(Deserialize, Serialize, JsonSchema)]
 pub(in crate::file) struct RawDnsFault {
-    /// The response to affected lookups: `error` or `random`.
+    /// The response to affected lookups: `error`, `random`, or `unresponsive` for a host that accepts
+    /// connections and never responds.
     respond: dns::DnsEffect,
     /// Affected DNS names. Each may end in `*`. Default: all names.
     names: Option<RawNames>,
