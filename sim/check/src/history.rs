@@ -2,6 +2,7 @@
 
 pub mod bank;
 pub mod counter;
+pub mod finishes;
 pub mod linearizable;
 pub mod list_append;
 pub mod lock;
@@ -20,7 +21,7 @@ use crate::prelude::*;
 use crate::targets::is_called;
 
 /// Maximum number of writes that a result lists for one anomaly.
-const WRITES_MAX: usize = 12;
+const WRITES_MAX: usize = 1_000;
 
 /// Runs `checker` on the operations that have one of `functions` and were reported by a client or
 /// container that matches `of`. An empty `of` matches all.
@@ -101,7 +102,7 @@ fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) 
         kind: one.kind,
         class: one.class.to_owned(),
         count: one.count,
-        writes: sample_writes(run, &one.writes),
+        writes: BTreeSet::from_iter(&one.writes).into_iter().take(WRITES_MAX).copied().collect(),
     }));
     let mut anomalies = anomalies.into_iter();
     let first = anomalies.next().unwrap_or_default();
@@ -115,21 +116,6 @@ fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) 
         None => InvariantResult::fail(detail),
     };
     InvariantResult { cycle: first.cycle, anomalies: confirmed, ..result.blame(first.operations) }
-}
-
-/// Returns the first and the last of the writes between each two faults, so that the sample covers
-/// different causes.
-fn sample_writes(run: &RunRecord, writes: &[usize]) -> Vec<usize> {
-    let faults_us = Vec::from_iter(requests::faults_us(run));
-    let period =
-        |index: &usize| faults_us.partition_point(|us| *us <= run.requests[*index].sent_us);
-    let mut writes = writes.to_vec();
-    writes.sort_unstable();
-    let periods = writes.chunk_by(|one, next| period(one) == period(next));
-    let mut sample = Vec::from_iter(periods.flat_map(|all| [all[0], all[all.len() - 1]]));
-    sample.dedup();
-    sample.truncate(WRITES_MAX);
-    sample
 }
 
 /// Returns the reason why the order of operations that `anomaly` depends on is unreliable, if it is.

@@ -8,6 +8,7 @@
 
 pub mod bank;
 pub mod counter;
+pub mod finishes;
 pub mod linearizable;
 pub mod list_append;
 pub mod lock;

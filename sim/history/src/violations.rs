@@ -33,7 +33,10 @@ impl Violations {
         let anomaly = &mut self.anomaly;
         anomaly.count += 1;
         self.values.extend(value.filter(|_| anomaly.count <= LISTED).map(short));
-        if matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Duplicated) {
+        if matches!(
+            anomaly.kind,
+            AnomalyKind::Lost | AnomalyKind::Duplicated | AnomalyKind::Unfinished
+        ) {
             let write = operations.iter().find(|entry| Some(entry.argument()) == value);
             anomaly.writes.extend(write.map(|entry| entry.id));
         }

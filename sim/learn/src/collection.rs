@@ -6,6 +6,7 @@ use crate::ApiTransport;
 use crate::names::{is_idempotency_key, is_in, words};
 use crate::probe::{ApiProbe, ProbeResponse, ProbeSession};
 use crate::read_back::{ReadBack, WrittenItems};
+use crate::status::{self, FinalStatus};
 use crate::step::RequestStep;
 
 /// Keys in which an API that always responds with status 200 reports success.
@@ -55,6 +56,7 @@ pub(crate) struct VerifiedCollection {
     /// How long a write took to appear in a read.
     pub(crate) lag: Duration,
     pub(crate) items: WrittenItems,
+    pub(crate) status: Option<FinalStatus>,
 }
 
 impl VerifiedCollection {
@@ -79,6 +81,7 @@ impl VerifiedCollection {
             read_back,
             lag,
             items,
+            status: None,
         }
     }
 }
@@ -122,6 +125,11 @@ pub(crate) async fn retain(
     probe: &mut ApiProbe<'_, impl ApiTransport>,
     notes: &mut Vec<String>,
 ) -> Vec<VerifiedCollection> {
+    let mut early = Vec::new();
+    for collection in &verified {
+        let responses = collection.items.responses.iter().map(|it| it.json.clone());
+        early.push(Vec::from_iter(responses.chain(status::read_items(collection, probe).await)));
+    }
     if !verified.is_empty() {
         for activity in [ProbeActivity::Idle, ProbeActivity::Other] {
             tokio::time::sleep(RETENTION / 2).await;
@@ -129,9 +137,12 @@ pub(crate) async fn retain(
         }
     }
     let mut retained = Vec::new();
-    for collection in verified {
+    for (collection, early) in verified.into_iter().zip(early) {
         match read_in_new_session(&collection, probe).await {
-            Ok(()) => retained.push(collection),
+            Ok(()) => {
+                let status = status::find(&early, &status::read_items(&collection, probe).await);
+                retained.push(VerifiedCollection { status, ..collection });
+            }
             Err(reason) => notes.push(format!(
                 "{} is not checked: after {} s and another login, {reason}",
                 collection.write.name(),

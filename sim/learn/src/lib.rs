@@ -13,6 +13,7 @@
 //! | `json`, `names`, `url` | search responses, classify names, and resolve links |
 //! | `access` | how clients authenticate |
 //! | `collection`, `read_back` | verify that a read returns every write |
+//! | `status` | finds the field that shows that an item is finished |
 //! | `render` | writes the scenario text |
 
 #[cfg(test)]
@@ -30,6 +31,7 @@ mod read_back;
 mod render;
 mod replay;
 pub mod source;
+mod status;
 mod step;
 mod url;
 
@@ -60,15 +62,13 @@ pub struct DerivedWorkload {
     pub read_clients: String,
     /// Clients that write, or that register a user.
     pub write_clients: String,
-    /// The phases that read the writes back. They must be the last ones.
-    pub final_phase: String,
     pub invariants: String,
+    /// The write and the read of each collection, as in `POST /orders`.
+    pub collections: Vec<(String, String)>,
     /// The names of the clients whose writes `invariants` check.
     pub writers: Vec<String>,
     /// The names of the idle clients whose users write at the same time.
     pub concurrent_writers: Vec<String>,
-    /// The names of the idle clients that read the writes back.
-    pub readers: Vec<String>,
     /// The paths of the GET examples that add items, and so are not suitable as other load.
     #[serde(skip)]
     pub write_paths: Vec<String>,

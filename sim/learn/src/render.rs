@@ -11,6 +11,7 @@ use crate::collection::VerifiedCollection;
 use crate::names::is_in;
 use crate::probe::digits_range;
 use crate::read_back::{MarkerPath, Paging, ReadBack};
+use crate::status::{FinalStatus, item_path};
 use crate::step::RequestStep;
 
 /// The pause between two writes, if there is one collection.
@@ -47,8 +48,7 @@ pub(crate) fn workload(
     {
         let clients =
             if access.registers { &mut workload.write_clients } else { &mut workload.read_clients };
-        *clients +=
-            "  # Reads as a user. It logs in again after a 401 or 403, which is not an outage.\n";
+        // It logs in again after a 401 or 403, which is not an outage.
         *clients += &writer.client(
             "user",
             "think_time: 1s",
@@ -65,21 +65,10 @@ pub(crate) fn workload(
         workload.write_clients +=
             &writer.collection(collection, THINK_TIME_MS * slowdown, pause_s, is_concurrent);
         workload.concurrent_writers.extend(is_concurrent.then(|| format!("concurrent-{name}")));
-        workload.readers.push(format!("read-{name}"));
+        workload.collections.push((collection.write.name(), collection.read_back.step.name()));
         workload.writers.extend((!collection.is_slow).then(|| format!("write-{name}")));
         workload.invariants += &invariant(collection, is_concurrent);
         workload.notes.push(note(collection));
-    }
-    if let Some(lag_s) = collections.iter().map(lag_s).max() {
-        let readers = workload.readers.iter().map(|name| (name.clone(), json!("on")));
-        let readers = yaml(&readers.collect());
-        workload.final_phase = format!(
-            "  # Every acknowledged write must appear in reads by the end of this phase.
-  - {{phase: writes stop, for: {}s, load: off}}
-  - {{phase: read back, requests: 3, load: {readers}}}
-",
-            pause_s(lag_s),
-        );
     }
     workload.notes.extend(details);
     let source = source.name;
@@ -101,7 +90,7 @@ struct ClientWriter<'a> {
 }
 
 impl ClientWriter<'_> {
-    /// Returns the client that writes to a collection, and the client that reads it back.
+    /// Returns the client that writes to a collection, and those that read it back.
     fn collection(
         &self,
         collection: &VerifiedCollection,
@@ -118,41 +107,39 @@ impl ClientWriter<'_> {
             add["capture"] = source.to_json(variable);
             add["capture"]["collect"] = json!(true);
         }
-        let mut read = json!({"operation": {"f": "read", "value": read_back.path.to_json()}});
-        if let Some(paginate) = read_back.paging.to_json() {
-            read["paginate"] = paginate;
-        }
         // Random values can violate a unique constraint, to which some servers respond with 500.
         let ignored =
             if write.body.to_string().contains("${digits") { "400-500" } else { "400-499" };
         // Some servers respond with 400 or 404 to an error that follows the commit.
         let no_effect = "no_effect: [429]";
-        let mut text = format!("  # Adds items with a unique `{}`.\n", read_back.path.key());
         let keys = format!("think_time: {think_time_ms}ms\n    retries: 1\n    {no_effect}");
-        text += &self.client(
-            &format!("write-{name}"),
-            &keys,
-            ignored,
-            login,
-            &step(write, add.clone()),
-        );
+        let mut text =
+            self.client(&format!("write-{name}"), &keys, ignored, login, &step(write, add.clone()));
         if is_concurrent {
-            text += "  # Adds them concurrently. One login gives all users the same account and parent item.\n";
+            // One login gives all users the same account and parent item.
             let keys = "idle: true\n    users: 4\n    share_login: true\n    think_time: 1ms";
             let (keys, flow) =
                 (format!("{keys}\n    retries: 1\n    {no_effect}"), step(write, add.clone()));
             text += &self.client(&format!("concurrent-{name}"), &keys, ignored, login, &flow);
         }
-        text += "  # Reads them back. It adds an item first: a read that grows is not truncated.\n";
+        // A reader adds an item first, because a read that grows is not truncated.
         let statuses = if self.source.is_strict { Some((200, 599)) } else { write.statuses };
         let tolerant = RequestStep { statuses, ..write.clone() };
-        let flow = format!(
-            "{}      - think: {pause_s}s\n{}",
-            step(&tolerant, add),
-            step(&read_back.step, read)
-        );
         let keys = format!("idle: true\n    think_time: 1s\n    {no_effect}");
-        text + &self.client(&format!("read-{name}"), &keys, ignored, login, &flow)
+        let reader = |prefix: &str, value: Value| {
+            let mut read = json!({"operation": {"f": "read", "value": value}});
+            if let Some(paginate) = read_back.paging.to_json() {
+                read["paginate"] = paginate;
+            }
+            let (add, read) = (step(&tolerant, add.clone()), step(&read_back.step, read));
+            let flow = format!("{add}      - think: {pause_s}s\n{read}");
+            self.client(&format!("{prefix}-{name}"), &keys, ignored, login, &flow)
+        };
+        text += &reader("read", read_back.path.to_json());
+        if let Some(path) = item_path(read_back).filter(|_| collection.status.is_some()) {
+            text += &reader("status", json!(path.to_string()));
+        }
+        text
     }
 
     /// `ignored` lists the statuses for `ignore_status`.
@@ -203,14 +190,12 @@ fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
     let lag =
         if collection.is_queued { "70m".to_owned() } else { format!("{}s", lag_s(collection)) };
     let mut text = format!(
-        "  # No write with {} is lost or duplicated.
-  - set:
+        "  - set:
       of: [write-{name}, read-{name}{concurrent}]
       lag: {lag}
       allow_preexisting: true
       allow_truncated_reads: true
-",
-        collection.write.name()
+"
     );
     // The page of one item may repeat its marker, in a message for example.
     let ReadBack { has_marked_items, paging, path, .. } = &collection.read_back;
@@ -218,6 +203,14 @@ fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
         text += "      allow_duplicates: true\n";
     } else if !collection.is_idempotent {
         text += "      allow_retry_duplicates: true\n";
+    }
+    if let Some(FinalStatus { field, value }) = &collection.status {
+        let mut keys = json!({"id": path.key(), "field": field, "value": value});
+        keys["of"] = json!([format!("write-{name}"), format!("status-{name}")]);
+        if collection.is_queued {
+            keys["within"] = json!(lag);
+        }
+        text += &format!("  - finishes: {}\n", yaml(&keys));
     }
     text
 }
@@ -244,6 +237,8 @@ fn note(collection: &VerifiedCollection) -> String {
     note.extend(
         limits.iter().filter(|(applies, _)| *applies).map(|(_, limit)| format!("; {limit}")),
     );
+    let status = collection.status.iter();
+    note.extend(status.map(|it| format!("; each item must reach `{}: {}`", it.field, it.value)));
     note
 }
 

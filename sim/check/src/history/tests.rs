@@ -41,14 +41,16 @@ fn selects_operations_by_container_and_function() {
 }
 
 #[test]
-fn anomaly_lists_the_first_and_last_lost_write_between_faults() {
+fn sample_has_the_first_and_last_lost_write_between_faults() {
     let mut operations = Vec::from_iter((0..6).map(|value| ("a", "add", json!(value))));
     operations.push(("a", "read", json!([5])));
     let mut run = reported(&operations);
     run.events.push(fault(3));
     let anomalies = evaluate(&strict_set(), &run).anomalies;
     assert_eq!(anomalies[0].to_string(), "5 acknowledged writes were lost");
-    assert_eq!(anomalies[0].writes, [0, 2, 3, 4]);
+    assert_eq!(anomalies[0].writes, [0, 1, 2, 3, 4]);
+    run.summary.invariants.push(squall_record::Invariant { anomalies, ..Default::default() });
+    assert_eq!(Vec::from_iter(run.anomalous_writes().map(|(_, index)| index)), [0, 2, 3, 4]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod bank;
 mod counter;
 mod ending;
+mod finishes;
 mod fixtures;
 mod linearizable;
 mod lock;
