@@ -55,6 +55,7 @@ pub use bounded_retries::BoundedRetries;
 pub use every_request_answered::EveryRequestAnswered;
 pub use history::bank::BankInvariant;
 pub use history::counter::CounterInvariant;
+pub use history::finishes::FinishesInvariant;
 pub use history::linearizable::LinearizableInvariant;
 pub use history::list_append::ListAppendInvariant;
 pub use history::lock::LockInvariant;
@@ -110,6 +111,7 @@ fn register(registry: &mut InvariantRegistry) {
     registry.add::<BoundedRetries>();
     registry.add::<ListAppendInvariant>();
     registry.add::<SetInvariant>();
+    registry.add::<FinishesInvariant>();
     registry.add::<QueueInvariant>();
     registry.add::<LinearizableInvariant>();
     registry.add::<LockInvariant>();

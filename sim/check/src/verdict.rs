@@ -11,6 +11,7 @@
 //! | `run` | the facts of a record that several checks share |
 //! | `crashes`, `exits` | `no-crash`, `no-oom-kill` and `no-unexpected-exit` |
 //! | `recovery`, `disturbance` | `services-recover`, and when a run may end |
+//! | `experiment` | whether a run may continue after an experiment, and its impact on clients |
 //! | `unsupported` | failures that Squall or the local machine may have caused |
 //!
 //! Out of scope: why a process exited, and which hosts communicated.
@@ -19,6 +20,7 @@ mod control;
 mod crashes;
 mod disturbance;
 mod exits;
+mod experiment;
 mod recovery;
 mod rules;
 mod run;
@@ -30,7 +32,8 @@ mod unsupported;
 use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict};
 
 pub use control::{Control, ControlResult, Controls};
-pub use recovery::{needs_quiet_period, quiet_period_left};
+pub use experiment::{has_failed, measure_experiment};
+pub use recovery::{is_quiet, needs_quiet_period, quiet_period_left};
 pub use rules::{ClientRules, ExitRule, Recovery, Rules};
 use run::Run;
 pub use table::{CHECKS, Check, CheckEffect, CheckRow};
@@ -119,12 +122,13 @@ pub fn apply<E>(
             Err(Control::Negative) => controls.negative = Some(run_control(Control::Negative)?),
         }
     };
-    let Summary { verdict, invariants, exits, unsupported, notes, .. } = &mut record.summary;
-    (*verdict, *exits) = (decision.verdict, decision.exits);
+    let Summary { invariants, exits, unsupported, notes, .. } = &mut record.summary;
+    *exits = decision.exits;
     invariants.retain(|it| !is_decided_here(it));
     invariants.extend(decision.checks);
     unsupported.extend(decision.unsupported);
     notes.extend(decision.notes);
+    record.summary.set_verdict(decision.verdict);
     Ok(())
 }
 

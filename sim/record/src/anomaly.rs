@@ -13,7 +13,7 @@ pub struct Anomaly {
     /// The checker's name of the class: `lost`, `G1c`.
     pub class: String,
     pub count: usize,
-    /// A sample of the operations that wrote the lost or duplicated elements, as indices into the
+    /// The first operations that wrote the lost, duplicated or unfinished elements, as indices into the
     /// record's `requests`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub writes: Vec<usize>,
@@ -24,6 +24,8 @@ pub struct Anomaly {
 pub enum AnomalyKind {
     Lost,
     Duplicated,
+    /// Work that was accepted and never completed.
+    Unfinished,
     Unexpected,
     Divergent,
     Reordered,
@@ -39,10 +41,21 @@ pub enum AnomalyKind {
 }
 
 impl RunRecord {
-    /// Returns the [`Anomaly::writes`] of all checks.
-    pub fn anomalous_writes(&self) -> impl Iterator<Item = (AnomalyKind, usize)> {
+    /// Returns a sample of the [`Anomaly::writes`] of all checks: the first and the last between each
+    /// two faults, so that it covers different causes.
+    pub fn anomalous_writes(&self) -> impl Iterator<Item = (&Anomaly, usize)> {
+        const SAMPLE_MAX: usize = 12;
+        let period = |index: &usize| {
+            let sent_us = self.requests.get(*index).map_or(0, |request| request.sent_us);
+            self.events.iter().filter(|it| it.is_fault() && it.at_us <= sent_us).count()
+        };
         let anomalies = self.summary.invariants.iter().flat_map(|check| &check.anomalies);
-        anomalies.flat_map(|anomaly| anomaly.writes.iter().map(move |index| (anomaly.kind, *index)))
+        anomalies.flat_map(move |anomaly| {
+            let periods = anomaly.writes.chunk_by(|one, next| period(one) == period(next));
+            let mut sample = Vec::from_iter(periods.flat_map(|all| [all[0], all[all.len() - 1]]));
+            sample.dedup();
+            sample.into_iter().take(SAMPLE_MAX).map(move |index| (anomaly, index))
+        })
     }
 }
 
@@ -54,6 +67,7 @@ impl fmt::Display for Anomaly {
         match kind {
             Lost => write!(f, "{count} acknowledged write{s} {were} lost"),
             Duplicated => write!(f, "{count} write{s} {were} duplicated"),
+            Unfinished => write!(f, "{count} accepted item{s} {were} never finished"),
             Unexpected => write!(f, "{count} value{s} {were} read without a successful write"),
             Divergent => write!(f, "{count} value{s} {were} missing from some replicas"),
             Reordered => write!(f, "{count} value{s} {were} delivered out of order"),

@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`summary`] | verdict, phases and invariants; printed by `--format json` |
+//! | [`experiment`] | the result of one experiment of a run |
 //! | [`scope`] | what the workload exercised |
 //! | [`failed_check`] | the name of a failed check |
 //! | [`signature`] | the identity of a failure |
@@ -53,6 +54,7 @@ pub mod container;
 pub mod dump;
 pub mod event;
 pub mod exchange;
+pub mod experiment;
 pub mod failed_check;
 mod failure_time;
 pub mod fault_effect;
@@ -92,6 +94,7 @@ pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
+pub use experiment::Experiment;
 pub use failed_check::FailedCheck;
 pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
@@ -144,6 +147,10 @@ pub struct RunRecord {
     /// Which hosts communicated. `None` on the real platforms, which cannot observe that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contacts: Option<BTreeSet<Contact>>,
+    /// The DNS names that each service looked up, and that never had an address. Recorded only in the
+    /// simulation.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unknown_names: BTreeMap<String, Vec<String>>,
     /// From the end of healing to the end of the quiet period, if the run had one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quiet_period_us: Option<Range<u64>>,

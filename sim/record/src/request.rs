@@ -29,7 +29,8 @@ pub struct RequestRecord {
     /// placeholders or several requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Name>,
-    /// The response body, if the client retains bodies and it is at most 64 KiB.
+    /// The response body, if the client retains bodies and it is at most 64 KiB. Otherwise only the last
+    /// error response of each client has the start of its body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<Name>,
     /// The operation that this request is, or is the last attempt of.

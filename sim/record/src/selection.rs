@@ -28,6 +28,13 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long))]
     #[serde(rename = "explored", skip_serializing_if = "std::ops::Not::not")]
     pub explore: bool,
+    /// Run only this experiment of the scenario (repeatable)
+    #[cfg_attr(
+        feature = "clap",
+        arg(long = "experiment", value_name = "NAME", conflicts_with = "explore")
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub experiments: Vec<String>,
     /// Run a command in a service before the workload, such as 'api: ./manage.py migrate'
     /// (repeatable); replaces the scenario's `setup`
     #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
@@ -94,6 +101,7 @@ impl Selection {
             variant,
             implementations,
             explore,
+            experiments,
             setup,
             test,
             requests,
@@ -114,6 +122,7 @@ impl Selection {
             ("--setup", setup.as_slice()),
             ("--test", test.as_slice()),
             ("--request", requests.as_slice()),
+            ("--experiment", experiments.as_slice()),
             ("--branch", branch.as_slice()),
             ("--call-fault", call_fault.as_slice()),
         ];

@@ -3,7 +3,7 @@
 //! The faults of a run are not part of it, because different faults can expose the same bug and only
 //! shrinking determines which are needed. It states only whether a test failed during a fault.
 
-pub(crate) mod pattern;
+pub mod pattern;
 
 use std::fmt;
 

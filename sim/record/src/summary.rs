@@ -8,6 +8,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use crate::anomaly::Anomaly;
+use crate::experiment::Experiment;
 use crate::operation::Dependency;
 use crate::property::{Property, PropertyKind, UnmetProperty};
 use crate::scope::Scope;
@@ -41,6 +42,9 @@ pub struct Summary {
     /// Hash of the event trace, in hexadecimal.
     pub trace_hash: String,
     pub phases: Vec<Phase>,
+    /// The experiments that ran, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub experiments: Vec<Experiment>,
     /// Results of the invariants, which cover the whole run.
     pub invariants: Vec<Invariant>,
     /// Properties that this run did not satisfy or did not reach. They do not affect its verdict.
@@ -297,6 +301,14 @@ impl Invariant {
         match self.symptom.as_ref().filter(|it| !is_test && !self.detail.contains(&it.message)) {
             Some(symptom) => format!("{}: {}", self.detail, symptom.message),
             None => self.detail.clone(),
+        }
+    }
+
+    /// Returns the anomalies, as in `3 acknowledged writes were lost`, or else the detail.
+    pub fn statement(&self) -> String {
+        match &self.anomalies[..] {
+            [] => self.detail.clone(),
+            all => Vec::from_iter(all.iter().map(Anomaly::to_string)).join(", and "),
         }
     }
 

@@ -57,6 +57,7 @@ impl EditText for RunRecord {
             events,
             changes,
             contacts: _,
+            unknown_names,
             quiet_period_us: _,
             ended_us: _,
             rejected_syscalls,
@@ -74,6 +75,7 @@ impl EditText for RunRecord {
         value_traces.iter_mut().for_each(|value| value.trace.edit_text(editor));
         exchanges.values_mut().for_each(|exchange| exchange.edit_text(editor));
         events.edit_text(editor);
+        edit(editor, Message, unknown_names.values_mut().flatten());
         for change in changes {
             if let State::Pod(pod) = &mut change.state {
                 edit_names(editor, Message, [&mut pod.status]);
@@ -93,6 +95,7 @@ impl EditText for Summary {
         let Self {
             scenario,
             phases,
+            experiments,
             invariants,
             unmet,
             ignored,
@@ -116,6 +119,10 @@ impl EditText for Summary {
         edit(editor, Identifier, [scenario]);
         verbose_notes.edit_text(editor);
         phases.edit_text(editor);
+        for experiment in experiments {
+            edit(editor, Identifier, [&mut experiment.name]);
+            edit(editor, Message, &mut experiment.reason);
+        }
         invariants.edit_text(editor);
         for property in unmet {
             edit(editor, Message, [&mut property.name, &mut property.detail]);

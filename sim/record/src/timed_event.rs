@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::Fault;
 use crate::event::{Cause, Event};
 use crate::name::Name;
 
@@ -31,6 +32,24 @@ pub struct TimedEvent {
 }
 
 impl TimedEvent {
+    /// Describes the event with its host: `db killed`, `db: cpu stress`, or a link fault.
+    pub fn describe(&self) -> String {
+        let Self { host, event, .. } = self;
+        match event.fault() {
+            Some(Fault::Link(_) | Fault::Reset) => event.to_string(),
+            Some(
+                Fault::Process(_)
+                | Fault::PowerOff
+                | Fault::PowerOn
+                | Fault::Kubectl(_)
+                | Fault::Pod(_),
+            ) => {
+                format!("{host} {event}")
+            }
+            _ => format!("{host}: {event}"),
+        }
+    }
+
     /// Creates an event on one host, without targets.
     pub fn new(at_us: u64, host: &str, event: Event) -> Self {
         Self {

@@ -48,7 +48,7 @@ use squall_check::verdict::{Check, Control};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary, micros,
+    Access, Contact, Experiment, Invariant, Name, Origin, PhaseView, RunRecord, Summary, micros,
 };
 use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
@@ -93,6 +93,9 @@ pub trait ProgressListener: Send + Sync + 'static {
     /// Called for each phase, in order, once its exact start and end in virtual time are known.
     fn phase_bounds_known(&self, _from: Duration, _to: Duration) {}
 
+    /// Called when the system has recovered from an experiment. Its result is not masked.
+    fn experiment_passed(&self, _experiment: &Experiment) {}
+
     /// Called after the run, before a control that its verdict needs is executed.
     fn control_started(&self, _control: Control) {}
 
@@ -130,6 +133,7 @@ pub struct Runner {
 pub struct RunnerOutcome {
     scenario: Arc<Scenario>,
     phases: Vec<squall_record::Phase>,
+    experiments: Vec<Experiment>,
     requests: Vec<squall_record::RequestRecord>,
     exchanges: BTreeMap<usize, squall_record::HttpExchange>,
     bodies: squall_workload::examples::ResponseExamples,
@@ -181,6 +185,7 @@ impl Runner {
         let mut outcome = RunnerOutcome {
             scenario: self.scenario.clone(),
             phases: Vec::new(),
+            experiments: Vec::new(),
             requests: Vec::new(),
             bodies: Default::default(),
             exchanges: BTreeMap::new(),
@@ -251,7 +256,7 @@ impl Runner {
             scenario_run.run(&timeline, workloads, generated.as_ref(), bounds_sender),
         );
         (outcome.phases, outcome.run_checks) = (phases, end.run_errors);
-        outcome.quiet_period_us = end.quiet_period_us;
+        (outcome.experiments, outcome.quiet_period_us) = (end.experiments, end.quiet_period_us);
         let ends = self.await_workloads(workloads, &tallies, end.workload_deadline).await;
         outcome.run_checks.extend(ends);
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
@@ -405,6 +410,7 @@ impl RunnerOutcome {
                 events: measured.events,
                 trace_hash: measured.trace_hash,
                 phases: self.phases,
+                experiments: self.experiments,
                 invariants: self.run_checks,
                 notes: contents.notes,
                 startups: contents.startups,
@@ -453,6 +459,7 @@ impl RunnerOutcome {
         results.extend(notes::unmatched_values(&self.scenario, &record));
         results.extend(expectations::names::check(&self.scenario, &record));
         record.summary.invariants.extend(results);
+        notes::add_error_bodies(&mut record, &self.bodies);
         record
     }
 }

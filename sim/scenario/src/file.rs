@@ -41,6 +41,7 @@
 mod allow_failure;
 pub mod client;
 pub mod expect;
+mod experiment;
 pub mod explore;
 mod finding;
 pub mod generate;

@@ -185,6 +185,7 @@ fn overtime(scenario: &Scenario) -> Duration {
     });
     let setup = scenario.system.setup.iter().map(|_| scenario.system.startup_timeout);
     let quiet = scenario.recovery.map(|it| it.duration_max().saturating_add(Recovery::BACKOFF_MAX));
+    let quiet = (0..=scenario.experiments().len()).filter_map(|_| quiet);
     properties
         .chain(commands.max())
         .chain(setup)
@@ -193,10 +194,10 @@ fn overtime(scenario: &Scenario) -> Duration {
 }
 
 /// Splits the phases into timeline segments. Consecutive fixed-duration phases share a segment;
-/// each phase with an end condition gets its own.
+/// each experiment and each phase with an end condition gets its own.
 fn split_into_parts(phases: &[ScenarioPhase]) -> Vec<Range<usize>> {
     let mut parts: Vec<Range<usize>> = Vec::new();
-    let is_fixed = |at: usize| phases[at].length.fixed().is_some();
+    let is_fixed = |at: usize| phases[at].length.fixed().is_some() && !phases[at].is_experiment;
     for at in 0..phases.len() {
         match parts.last_mut() {
             Some(last) if is_fixed(at) && is_fixed(last.start) => last.end = at + 1,

@@ -42,6 +42,13 @@ pub fn quiet_period_left(
     Duration::from_micros(start_us.saturating_add(period.quiet_us).saturating_sub(period.end_us))
 }
 
+/// Returns true if a run in progress has had its quiet seconds, without any exemption by the baseline.
+pub fn is_quiet(rules: &Rules, so_far: &RunRecord, period_us: Range<u64>) -> bool {
+    let controls = Controls::default();
+    let run = Run::new(rules, so_far, &controls);
+    rules.recovery.is_none_or(|it| QuietPeriod::new(&run, it, period_us).cause(|_| true).is_none())
+}
+
 pub(super) fn services_recover(run: &Run<'_>) -> CheckResult {
     let (Some(recovery), Some(period_us)) = (run.rules.recovery, &run.record.quiet_period_us)
     else {
@@ -149,8 +156,10 @@ impl<'a> QuietPeriod<'a> {
                 blames.push(index);
                 let RequestRecord { sent_us, outcome, .. } = &run.requests[index];
                 let after = after(*sent_us);
-                let detail =
-                    format!("requests of {client} still fail {after} after healing: {outcome}");
+                let has_others =
+                    run.rules.clients.iter().any(|it| it.is_on_at_end && it.name != cause.subject);
+                let of = if has_others { format!(" of `{client}`") } else { String::new() };
+                let detail = format!("requests{of} still fail {after} after healing: {outcome}");
                 (&client, *sent_us, detail)
             }
         };

@@ -11,7 +11,7 @@ const MESSAGES_MIN: usize = 3;
 
 /// Returns one line with `*` in place of each word that has digits or is hexadecimal. Such words with
 /// only punctuation between them, such as the items of a list, become one.
-pub(super) fn from_message(message: &str) -> String {
+pub fn from_message(message: &str) -> String {
     let mut pattern = String::new();
     for token in tokens(message) {
         let parts = || token.split(['-', '_']);

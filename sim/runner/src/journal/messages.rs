@@ -40,6 +40,8 @@ pub(crate) struct Reports {
     pub(crate) quiet_until: Duration,
     /// Whether the quiet period has begun, in which a request for a step is expected to fail.
     pub(crate) has_healed: bool,
+    /// Whether an expectation of a phase has failed.
+    pub(crate) has_failed_expectation: bool,
     /// The requests that the runner has not taken yet, each with its host.
     requests: Vec<(String, HelperRequest)>,
     request_added: Arc<Notify>,

@@ -42,7 +42,24 @@ pub(super) enum Effect {
     Reset(RuleHit),
 }
 
+impl Effect {
+    /// Returns why the fault matched nothing, or `None` if it matched or is still active.
+    fn miss(&self) -> Option<String> {
+        match self {
+            Self::Missed(why) | Self::MissedOptional(why) => Some(why.clone()),
+            Self::Reset(hit) if !hit.is_set() => Some("no connection was open".to_owned()),
+            Self::Matched | Self::Counting(_) | Self::Reset(_) => None,
+        }
+    }
+}
+
 impl FaultCoverage {
+    /// Returns why the first fault since `from_us` matched nothing, unless a later one did match.
+    pub(super) fn reason_for_no_effect(&self, from_us: u64) -> Option<String> {
+        let misses = self.all.iter().filter(|it| it.at_us >= from_us).map(|it| it.effect.miss());
+        misses.collect::<Option<Vec<_>>>()?.into_iter().next()
+    }
+
     pub(super) fn track(
         &mut self,
         what: &str,
@@ -85,15 +102,11 @@ impl FaultCoverage {
         let (mut first, mut has_matched) = (None, false);
         let has_faults = !self.all.is_empty();
         for TrackedFault { what, at_us, record_id: id, effect } in self.all {
-            let (why, is_optional) = match effect {
-                Effect::Missed(why) => (why, false),
-                Effect::MissedOptional(why) => (why, true),
-                Effect::Reset(hit) if !hit.is_set() => ("no connection was open".to_owned(), false),
-                Effect::Matched | Effect::Counting(_) | Effect::Reset(_) => {
-                    has_matched = true;
-                    continue;
-                }
+            let Some(why) = effect.miss() else {
+                has_matched = true;
+                continue;
             };
+            let is_optional = matches!(effect, Effect::MissedOptional(_));
             let fault = IneffectiveFault { what, why, at_us, id };
             first = first.or_else(|| (!is_optional && !allows_ineffective).then(|| fault.clone()));
             let index = summary.phases.iter().rposition(|phase| phase.from_ms * 1000 <= at_us);

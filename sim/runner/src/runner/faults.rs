@@ -48,7 +48,7 @@ pub(super) struct FaultInjector<'a> {
     runner: &'a Runner,
     clients: BTreeMap<&'a str, HostId>,
     active: ActiveFaults,
-    coverage: &'a Mutex<FaultCoverage>,
+    pub(super) coverage: &'a Mutex<FaultCoverage>,
     chooser: TargetChooser,
     roles: RoleBindings,
     /// The id in the run record of each ongoing fault, pause or power outage.

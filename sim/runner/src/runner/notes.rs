@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use squall_check::verdict::Check;
+use squall_record::untrusted::one_line;
 use squall_record::{Invariant, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
+use squall_scenario::mask_body_credentials;
 use squall_workload::examples::ResponseExamples;
 
 use crate::diagnosis;
@@ -54,6 +56,18 @@ pub(super) fn failure_without_faults(
     let hosts = diagnosis::unhealthy_hosts(record, until_us);
     let note = diagnosis::with_log_errors(&note, record, &hosts, until_us);
     Some(format!("{note}\n{}", evidence.of_request(&request)))
+}
+
+/// Adds the start of its body to the last error response of each client.
+pub(super) fn add_error_bodies(record: &mut RunRecord, bodies: &ResponseExamples) {
+    let mut clients = BTreeSet::new();
+    for (index, request) in record.requests.iter_mut().enumerate().rev() {
+        if !request.is_ok() && clients.insert(request.client.clone()) && request.body.is_none() {
+            let mut body = bodies.for_requests([index]).into_values().flatten().next();
+            mask_body_credentials(&mut body);
+            request.body = body.map(|text| one_line(&text, usize::MAX).as_str().into());
+        }
+    }
 }
 
 /// Returns a run error for each client whose `value` matched none of its successful responses.

@@ -92,6 +92,8 @@ impl Runner {
                 });
                 phase
             });
+            let has_failed = phase.expectations.iter().any(|one| one.passed == Some(false));
+            self.journal.reports().has_failed_expectation |= has_failed;
             checked.push(phase);
         }
         checked

@@ -5,6 +5,7 @@
 
 mod branch;
 mod ending;
+mod experiment;
 mod failpoints;
 mod final_reads;
 mod quiet_period;
@@ -20,7 +21,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
-use squall_record::{Event, Expectation, Invariant};
+use squall_record::{Event, Expectation, Experiment, Invariant, micros};
 use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
@@ -42,6 +43,9 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval for polling the actions that programs have requested. The timers are part of the trace.
 const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The time in which a real cluster begins the rollout that a step of an experiment has requested.
+const ROLLOUT_DELAY: Duration = Duration::from_secs(1);
+
 /// The bounds of a phase, relative to the start of the scenario. Its end may be in the future.
 pub(super) struct PhaseBounds {
     pub(super) phase: usize,
@@ -53,6 +57,7 @@ pub(super) struct PhaseBounds {
 
 pub(super) struct ScenarioEnd {
     pub(super) run_errors: Vec<Invariant>,
+    pub(super) experiments: Vec<Experiment>,
     /// The time by which the workloads must exit.
     pub(super) workload_deadline: Instant,
     /// See [`squall_record::RunRecord::quiet_period_us`].
@@ -95,6 +100,9 @@ pub(super) struct ScenarioRun<'a> {
     requested_ids: BTreeSet<usize>,
     failpoints: failpoints::Failpoints,
     branch: branch::BranchState,
+    experiments: Vec<Experiment>,
+    /// When the faults were healed, if an experiment has ended the run.
+    healed_us: Option<u64>,
     run_errors: Vec<Invariant>,
 }
 
@@ -128,6 +136,8 @@ impl<'a> ScenarioRun<'a> {
             requested_ids: BTreeSet::new(),
             failpoints: failpoints::Failpoints::default(),
             branch: branch::BranchState::new(runner),
+            experiments: Vec::new(),
+            healed_us: None,
             run_errors: Vec::new(),
         }
     }
@@ -152,7 +162,17 @@ impl<'a> ScenarioRun<'a> {
         }
         let last = timeline.parts.len().saturating_sub(1);
         for (number, part) in timeline.parts.iter().enumerate() {
+            let scenario = &self.runner.scenario;
+            let phase = &scenario.phases[part.phases.start];
+            let is_tested = phase.is_experiment && scenario.control.is_none();
+            if is_tested {
+                self.begin_experiment(phase).await;
+            }
+            let from_us = micros(self.runner.platform.now());
             self.part(part, number == last, &bounds_sender).await;
+            if is_tested && !self.end_experiment(part, from_us).await {
+                break;
+            }
         }
         drop(bounds_sender);
         generated.inspect(|generated| generated.enter(Stage::Stopped));
@@ -182,7 +202,8 @@ impl<'a> ScenarioRun<'a> {
         if has_final_reads && self.are_clients_idle {
             self.run_final_reads().await;
         }
-        ScenarioEnd { run_errors: self.run_errors, workload_deadline: deadline, quiet_period_us }
+        let Self { run_errors, experiments, .. } = self;
+        ScenarioEnd { run_errors, experiments, workload_deadline: deadline, quiet_period_us }
     }
 
     /// Waits until `deadline` for `workloads` to exit. The runner reports those that do not.
@@ -250,6 +271,10 @@ impl<'a> ScenarioRun<'a> {
             }
         }
         let start = self.recorder.scenario_start() + from;
+        let is_experiment = self.runner.scenario.phases[part.phases.start].is_experiment;
+        if is_experiment && matches!(part.ends, PartEnd::RolledOut { .. }) {
+            self.run_until(sleep(ROLLOUT_DELAY)).await;
+        }
         let end = wait_for_part_end(self.runner, self.commands, part, start, is_last, &started);
         let (rollout, have_exited) = self.run_until(end).await;
         self.disarm_all();

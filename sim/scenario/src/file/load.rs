@@ -21,6 +21,8 @@ pub(crate) struct ClientPaces<'a> {
     clients: &'a [ScenarioClient],
     /// Current request rate or think time of each client; `None` while its load is off.
     pub(crate) now: Vec<Option<RequestPace>>,
+    /// The value of `now` before the current phase.
+    before: Vec<Option<RequestPace>>,
 }
 
 impl<'a> ClientPaces<'a> {
@@ -28,14 +30,19 @@ impl<'a> ClientPaces<'a> {
         Self {
             clients,
             now: clients.iter().map(|client| (!client.idle).then_some(client.pace)).collect(),
+            before: Vec::new(),
         }
     }
 
     pub(crate) fn enter(&mut self, phase: &ScenarioPhase) {
+        self.before.clone_from(&self.now);
         self.change(&phase.load);
     }
 
     pub(crate) fn leave(&mut self, phase: &ScenarioPhase) {
+        if phase.is_experiment {
+            return self.now.clone_from(&self.before);
+        }
         let mut steps: Vec<_> = phase.steps.iter().collect();
         steps.sort_by_key(|step| step.at);
         for step in steps {

@@ -9,6 +9,7 @@ use squall_yaml::FileProblems;
 use super::Located;
 use super::client::ScenarioClient;
 use super::expect::{PhaseExpectation, RawExpect};
+use super::experiment;
 use super::explore::ExploreBudget;
 use super::length::{self, PhaseLength, RawWait};
 use super::load::{self, LoadChange, RawLoad};
@@ -20,6 +21,9 @@ use crate::units::Time;
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScenarioPhase {
     pub name: Located<String>,
+    /// Whether the system must recover from this phase before the run continues. Its load changes
+    /// end with it, and only other experiments may follow it.
+    pub is_experiment: bool,
     pub length: PhaseLength,
     /// Load changes applied at the start of the phase. They persist until the next change.
     pub load: Vec<(String, LoadChange)>,
@@ -34,7 +38,15 @@ impl ScenarioPhase {
     /// Creates a phase without steps or expectations.
     pub fn new(name: &str, length: PhaseLength) -> Self {
         let (load, steps, expect) = (Vec::new(), Vec::new(), Vec::new());
-        Self { name: name.to_owned().into(), length, load, steps, explore: None, expect }
+        Self {
+            name: name.to_owned().into(),
+            is_experiment: false,
+            length,
+            load,
+            steps,
+            explore: None,
+            expect,
+        }
     }
 }
 
@@ -42,8 +54,11 @@ impl ScenarioPhase {
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[schemars(rename = "Phase")]
 pub(super) struct RawPhase {
-    /// Name of the phase, used in reports.
-    phase: Located<String>,
+    /// Name of the phase, used in reports. Set either `phase` or `experiment`.
+    phase: Option<Located<String>>,
+    /// Name of a phase that is tested on its own: the system must recover from it, and its writes are
+    /// read back. Experiments follow all other phases. Alternative to `phase`.
+    experiment: Option<Located<String>>,
     /// Duration of the phase. Set exactly one of `for`, `requests`, `wait` and `workload`.
     r#for: Option<Time>,
     /// End the phase when each active client has run its request or `flow` this many times. Active
@@ -74,9 +89,10 @@ pub(super) fn default_phases(
     workload: Option<RawWorkload>,
     has_generated_workload: bool,
     explore: Option<Located<ExploreBudget>>,
-) -> Located<Vec<RawPhase>> {
+) -> Located<Vec<Located<RawPhase>>> {
     let phase = |name: &str, duration_s, explore| RawPhase {
-        phase: name.to_owned().into(),
+        phase: Some(name.to_owned().into()),
+        experiment: None,
         r#for: Some(Time(Duration::from_secs(duration_s))),
         requests: None,
         wait: None,
@@ -96,7 +112,7 @@ pub(super) fn default_phases(
             phase("recovery", 30, None),
         ],
     };
-    phases.into()
+    Vec::from_iter(phases.into_iter().map(Located::from)).into()
 }
 
 /// Returns the step that starts a top-level workload alongside the scenario's own phases.
@@ -110,7 +126,7 @@ pub(super) fn workload_step(mut exec: ExecStep) -> ScenarioStep {
 const PHASES_MAX: usize = 1000;
 
 pub(super) fn read_all(
-    forms: Located<Vec<RawPhase>>,
+    forms: Located<Vec<Located<RawPhase>>>,
     clients: &[ScenarioClient],
     problems: &mut FileProblems,
 ) -> Vec<ScenarioPhase> {
@@ -126,6 +142,7 @@ pub(super) fn read_all(
     if !problems.is_empty() {
         return phases;
     }
+    experiment::check(&phases, problems);
     // Reject steps that start after their phase ends, or that would be undone after the scenario
     // ends.
     let lengths = length::max_durations(clients, &phases);
@@ -156,12 +173,18 @@ pub(super) fn read_all(
 }
 
 fn read(
-    form: RawPhase,
+    Located { line, value: form }: Located<RawPhase>,
     clients: &[ScenarioClient],
     problems: &mut FileProblems,
 ) -> Option<ScenarioPhase> {
+    let is_experiment = form.experiment.is_some();
+    let Some(name) = form.phase.xor(form.experiment) else {
+        let message = "a phase needs exactly one of `phase` and `experiment`";
+        problems.add_with_help(line, message, "write `phase: NAME`");
+        return None;
+    };
     let length = length::one_of((form.r#for, form.requests, form.wait, form.workload));
-    let length = problems.check(form.phase.line, length)?;
+    let length = problems.check(name.line, length)?;
     if let Some(explore) = &form.explore {
         if length.fixed().is_none() && length.workload().is_none() {
             let message = "`explore` requires a phase with a fixed duration or a workload";
@@ -179,7 +202,8 @@ fn read(
     let load = form.load.map(|load| load::from_raw(load, clients, problems));
     let steps = form.steps.into_iter();
     Some(ScenarioPhase {
-        name: form.phase,
+        name,
+        is_experiment,
         length,
         load: load.unwrap_or_default(),
         steps: steps.filter_map(|one| step::read(one, clients, problems)).flatten().collect(),
@@ -192,7 +216,8 @@ pub(super) fn to_raw(phase: &ScenarioPhase, clients: &[ScenarioClient]) -> RawPh
     let (r#for, requests, wait, workload) = length::to_raw(&phase.length);
     let steps = phase.steps.iter().map(|one| step::to_raw(one, clients));
     RawPhase {
-        phase: phase.name.clone(),
+        phase: (!phase.is_experiment).then(|| phase.name.clone()),
+        experiment: phase.is_experiment.then(|| phase.name.clone()),
         r#for,
         requests,
         wait,

@@ -91,7 +91,7 @@ pub(super) struct RawScenario {
     roles: Option<role::RawRoles>,
     /// The phases of the scenario, in order. Default: 10s without faults, 60s in which `--explore`
     /// injects faults, and 30s of recovery.
-    phases: Option<Located<Vec<phase::RawPhase>>>,
+    phases: Option<Located<Vec<Located<phase::RawPhase>>>>,
     /// The faults that `--explore` may generate in a scenario without `phases`, with the keys of
     /// `phases[].explore`. Default: `{}`.
     #[serde(serialize_with = "changes")]
@@ -315,7 +315,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
     });
     let (clients, invariants) = (scenario.clients.iter(), scenario.invariants.iter());
     let phases = scenario.phases.iter();
-    let phases: Vec<_> = phases.map(|one| phase::to_raw(one, &scenario.clients)).collect();
+    let phases: Vec<_> = phases.map(|one| phase::to_raw(one, &scenario.clients).into()).collect();
     let failures = (!scenario.expected_failures.is_empty())
         .then(|| SingleOrMany(scenario.expected_failures.clone()));
     let expected = ExpectedResult {

@@ -262,7 +262,7 @@ pub(super) enum RawAction {
     Clock(RawClockFault),
     /// Delay, modify or abort the target's incoming HTTP requests or outgoing responses.
     Http(http::RawHttpFault),
-    /// Make the target's DNS lookups fail or return random addresses.
+    /// Make the target's DNS lookups fail or return wrong addresses.
     Dns(RawDnsFault),
     /// Apply a Chaos Mesh or Istio document, given inline or as a path relative to the scenario
     /// file.

@@ -20,7 +20,7 @@ const VARIANTS_MAX: usize = 100;
 const FIXED: [&str; 2] = [FIRST_KEY, KEY];
 
 /// Keys that identify a list entry: `phase` for phases and `name` for clients.
-const NAMES: [&str; 2] = ["phase", "name"];
+const NAMES: [&str; 3] = ["phase", "experiment", "name"];
 
 /// Returns the variant names in file order, or nothing if `variants` is not a mapping.
 pub(super) fn names(root: &YamlNode) -> Vec<String> {

@@ -57,10 +57,12 @@ impl ScenarioPlan {
         rules
     }
 
-    /// Returns the plan of a control: the same scenario without faults.
+    /// Returns the plan of a control: the same scenario without faults, and without the experiments
+    /// that have no checks of their own.
     #[must_use]
     pub fn control(&self, control: Control) -> Self {
         let mut scenario = Scenario { control: Some(control), ..Scenario::clone(&self.scenario) };
+        scenario.phases.retain(|phase| !phase.is_experiment || phase.has_checks());
         scenario.remove_faults();
         let stopped = self.rules().negative_control.into_iter();
         scenario.negative_control = Some(stopped.map(Into::into).collect());

@@ -548,7 +548,7 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
         (
             phase("steps: [{dns: {respond: nothing, target: a}}]"),
             &[
-                "9: phases[0].steps[0].dns.respond: `nothing` is not a valid value / write one of `error` and `random`",
+                "9: phases[0].steps[0].dns.respond: `nothing` is not a valid value / write one of `error`, `random` and `unresponsive`",
             ],
         ),
         (

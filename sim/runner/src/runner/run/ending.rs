@@ -8,7 +8,7 @@ use squall_chaos::ChaosPodPhase;
 use squall_container::hosts::HostId;
 use squall_record::{Event, PropertyKind, micros};
 use squall_scenario::file::{PropertySchedule, ScenarioClient};
-use squall_scenario::timeline::Timeline;
+use squall_scenario::timeline::{Timeline, TimelinePart};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{STEP_TIMEOUT, ScenarioRun};
@@ -61,14 +61,19 @@ impl ScenarioRun<'_> {
     /// A container that a step stopped without `for` stays down, because its restart could return
     /// data that the remaining system has lost.
     pub(super) async fn end_and_heal(&mut self, timeline: &Timeline) {
-        let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
-        let started =
-            self.clients.iter().zip(schedules).filter(|(_, schedule)| !schedule.is_empty());
-        self.finish_clients(&Vec::from_iter(started.map(|(host, _)| *host))).await;
+        // An experiment has waited for its own clients.
+        let last = timeline.parts.last().filter(|_| self.experiments.is_empty());
+        self.finish_clients(&last.map(|part| self.clients_of(part)).unwrap_or_default()).await;
         self.sessions.finish_tallies();
         self.end_scenario().await;
         self.heal_all_but_outages();
         self.wait_for_healing().await;
+    }
+
+    /// Returns the hosts of the clients that send requests in `part`.
+    pub(super) fn clients_of(&self, part: &TimelinePart) -> Vec<HostId> {
+        let all = self.clients.iter().zip(&part.schedules);
+        all.filter(|(_, schedule)| !schedule.is_empty()).map(|(host, _)| *host).collect()
     }
 
     /// Waits for clients to complete their iterations. Returns false if one has not exited.

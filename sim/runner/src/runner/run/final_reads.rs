@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use squall_check::{CheckedRun, DEFAULT_LAG_US, FinalReads, check_run};
 use squall_container::hosts::HostId;
-use squall_record::{HttpResult, RequestRecord, RunRecord, micros};
+use squall_record::{Event, HttpResult, RequestRecord, RunRecord, TimedEvent, micros};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{FlowRequest, FlowStep, ResponseCheck};
 use squall_scenario::timeline::ClientSchedule;
@@ -26,8 +26,8 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LAG_MAX: Duration = Duration::from_secs(300);
 const SIMULATED_LAG_MAX: Duration = Duration::from_secs(2 * 3_600);
 
-/// How often the complete flows run after a longer `lag` than [`LAG_MAX`]. The first run may find
-/// that its session has expired.
+/// How often the complete flows run after the `lag`. The first run may find that its session has
+/// expired.
 const FLOW_RUNS_MAX: usize = 3;
 
 impl ScenarioRun<'_> {
@@ -37,7 +37,7 @@ impl ScenarioRun<'_> {
         self.heal_and_wait().await;
         let (runner, recorder, lag_max) = (self.runner, self.recorder, self.lag_max());
         let is_decided = |waited| {
-            check(runner, recorder).into_iter().all(|(passed, FinalReads { lag })| {
+            check(runner, recorder, None).into_iter().all(|(passed, FinalReads { lag })| {
                 let limit = match (passed, lag) {
                     (Some(true), _) => return true,
                     (Some(false), Some(_)) => Duration::ZERO,
@@ -53,33 +53,53 @@ impl ScenarioRun<'_> {
     /// Reads until the checkers are decided. If that finds no failure and leaves one inconclusive,
     /// restores the containers that are down, and reads again.
     pub(super) async fn run_final_reads(&mut self) {
-        let clients = self.runner.scenario.clients.iter().zip(self.clients);
-        let readers: Vec<(ScenarioClient, HostId)> =
-            clients.filter_map(|(client, host)| Some((to_reader(client)?, *host))).collect();
+        let readers = self.readers();
         let has_programs =
             self.recorder.with_requests(|requests| requests.iter().any(is_from_main_process));
-        if (readers.is_empty() && !has_programs) || self.is_decided(RECOVERY_TIME) {
+        if (readers.is_empty() && !has_programs) || self.is_decided(RECOVERY_TIME, None) {
             return;
         }
-        if !self.read_until_decided(&readers).await {
+        wait_for_recovery(self.runner).await;
+        if !self.read_until_decided(&readers, None).await {
             return;
         }
         let results: Vec<_> =
-            check(self.runner, self.recorder).into_iter().map(|(passed, _)| passed).collect();
+            check(self.runner, self.recorder, None).into_iter().map(|(passed, _)| passed).collect();
         if results.contains(&None) && !results.contains(&Some(false)) {
             self.heal_all();
             if !self.step_futures.is_empty() {
                 self.wait_for_healing().await;
-                self.read_until_decided(&readers).await;
+                wait_for_recovery(self.runner).await;
+                self.read_until_decided(&readers, None).await;
             }
         }
     }
 
+    /// Reads as if the scenario ended now. Returns true if no checker fails or is inconclusive.
+    pub(super) async fn read_back(&mut self) -> bool {
+        let (readers, end_us) = (self.readers(), Some(micros(self.runner.platform.now())));
+        if readers.is_empty() {
+            return true;
+        }
+        let passed =
+            |run: &Self| check(run.runner, run.recorder, end_us).into_iter().map(|it| it.0);
+        self.read_until_decided(&readers, end_us).await
+            && passed(self).all(|passed| passed == Some(true))
+    }
+
+    fn readers(&self) -> Vec<(ScenarioClient, HostId)> {
+        let clients = self.runner.scenario.clients.iter().zip(self.clients);
+        clients.filter_map(|(client, host)| Some((to_reader(client)?, *host))).collect()
+    }
+
     /// Runs `readers` until the checkers are decided or their lag has elapsed. Returns false if one
     /// does not exit.
-    async fn read_until_decided(&mut self, readers: &[(ScenarioClient, HostId)]) -> bool {
+    async fn read_until_decided(
+        &mut self,
+        readers: &[(ScenarioClient, HostId)],
+        end_us: Option<u64>,
+    ) -> bool {
         let runner = self.runner;
-        wait_for_recovery(runner).await;
         let lags = runner.scenario.invariants.iter().filter_map(|one| one.final_reads()?.lag);
         let limit = lags.fold(Duration::from_micros(DEFAULT_LAG_US), |max, lag| max.max(lag.0));
         let limit = limit.min(self.lag_max());
@@ -87,7 +107,7 @@ impl ScenarioRun<'_> {
         loop {
             let is_last = Instant::now() >= deadline;
             let are_idle = self.run_once(readers).await;
-            if !are_idle || (is_last && limit <= LAG_MAX) || self.is_decided(Duration::ZERO) {
+            if !are_idle || self.is_decided(Duration::ZERO, end_us) {
                 return are_idle;
             } else if is_last {
                 break;
@@ -97,10 +117,12 @@ impl ScenarioRun<'_> {
         }
         // Only a write makes a later read longer, which shows that the last one was not truncated.
         let clients = runner.scenario.clients.iter().cloned().zip(self.clients.iter().copied());
-        let clients = Vec::from_iter(clients.filter(|(client, _)| client.requests().any(has_read)));
+        let clients = Vec::from_iter(clients.filter(|(client, _)| {
+            client.requests().any(has_read) && (client.idle || limit > LAG_MAX)
+        }));
         for _ in 0..FLOW_RUNS_MAX {
             let are_idle = self.run_once(&clients).await;
-            if !are_idle || self.is_decided(Duration::ZERO) {
+            if !are_idle || self.is_decided(Duration::ZERO, end_us) {
                 return are_idle;
             }
         }
@@ -126,7 +148,7 @@ impl ScenarioRun<'_> {
 
     /// Returns true if no invariant needs another read, and the last read of each client and main
     /// process began at least `delay` after the last fault or repair.
-    fn is_decided(&self, delay: Duration) -> bool {
+    fn is_decided(&self, delay: Duration, end_us: Option<u64>) -> bool {
         let from_us = last_change_us(self.runner).map_or(0, |at_us| at_us + micros(delay));
         let are_recent = self.recorder.with_requests(|requests| {
             let reads = requests.iter().filter_map(|request| {
@@ -138,16 +160,24 @@ impl ScenarioRun<'_> {
             last_us.into_values().all(|at_us| at_us >= from_us)
         });
         are_recent
-            && check(self.runner, self.recorder)
+            && check(self.runner, self.recorder, end_us)
                 .into_iter()
                 .all(|(passed, reads)| passed.is_some_and(|passed| passed || reads.lag.is_some()))
     }
 }
 
-/// Returns the current result of each invariant that needs final reads.
-fn check(runner: &Runner, recorder: &Recorder) -> Vec<(Option<bool>, FinalReads)> {
+/// Returns the current result of each invariant that needs final reads. `end_us` replaces the end of a
+/// scenario that has not ended.
+fn check(
+    runner: &Runner,
+    recorder: &Recorder,
+    end_us: Option<u64>,
+) -> Vec<(Option<bool>, FinalReads)> {
     let requests = recorder.with_requests(|requests| requests.to_vec());
-    let record = RunRecord { requests, ..runner.journal.timeline() };
+    let mut record = RunRecord { requests, ..runner.journal.timeline() };
+    record
+        .events
+        .extend(end_us.map(|at_us| TimedEvent::new(at_us, "scenario", Event::ScenarioEnded)));
     let results = runner.scenario.invariants.iter().filter_map(|invariant| {
         let reads = invariant.final_reads()?;
         let results = check_run(std::slice::from_ref(invariant), CheckedRun::new(&record));
@@ -157,7 +187,7 @@ fn check(runner: &Runner, recorder: &Recorder) -> Vec<(Option<bool>, FinalReads)
 }
 
 /// Returns the client that performs the final reads of `client`, if it has any. It omits the writes
-/// of the flow, unless a read may depend on another step.
+/// of the flow, unless a read may depend on another step or the client is `idle`.
 fn to_reader(client: &ScenarioClient) -> Option<ScenarioClient> {
     let mut reader = client.requests().any(has_read).then(|| client.clone())?;
     let are_independent = client.flow.iter().all(|step| match step {
@@ -167,7 +197,7 @@ fn to_reader(client: &ScenarioClient) -> Option<ScenarioClient> {
         }
         FlowStep::Request(request) => request.operation.is_some() && request.capture.is_empty(),
     });
-    if are_independent {
+    if are_independent && !client.idle {
         reader.flow.retain(|step| matches!(step, FlowStep::Request(request) if has_read(request)));
     }
     Some(reader)

@@ -53,7 +53,7 @@ impl ResponseExtractor {
                 }
             }
         }
-        (!steps.is_empty()).then_some(Self::Json(steps))
+        Some(Self::Json(steps))
     }
 }
 
@@ -183,7 +183,7 @@ mod tests {
             ResponseExtractor::json("$[0].a").unwrap(),
             ResponseExtractor::Json(["0", "a"].map(str::to_owned).into())
         );
-        for bad in ["a", "$", "$a", "$[0]a", "$.", "$.a..b", "$.a[x]", "$.a[0", "$.[0]"] {
+        for bad in ["a", "$a", "$[0]a", "$.", "$.a..b", "$.a[x]", "$.a[0", "$.[0]"] {
             assert!(ResponseExtractor::json(bad).is_none(), "{bad}");
         }
     }

@@ -440,6 +440,7 @@ fn phase(clients: Vec<String>) -> impl Strategy<Value = ScenarioPhase> {
         .prop_map(|((name, kind, target), length_ms, load, steps, explore, expect)| {
             ScenarioPhase {
                 name,
+                is_experiment: false,
                 length: match kind {
                     0 => PhaseLength::Requests(u32::try_from(length_ms).unwrap()),
                     1 => PhaseLength::Rollout { target, within: Duration::from_millis(length_ms) },

@@ -1,0 +1,73 @@
+//! Experiments: the phases of a scenario that can be selected and tested independently.
+
+use std::time::Duration;
+
+use squall_host::{Diagnostic, Diagnostics};
+use squall_yaml::{FileProblems, suggestion};
+
+use super::{ExploreBudget, Fault, PhaseLength, Scenario, ScenarioPhase, StepAction};
+
+/// The duration of the phase that replaces the experiments if faults are generated.
+const EXPLORATION: Duration = Duration::from_secs(30);
+
+impl Scenario {
+    /// Returns the names of the experiments, in order.
+    pub fn experiments(&self) -> Vec<String> {
+        let all = self.phases.iter().filter(|phase| phase.is_experiment);
+        all.map(|phase| phase.name.value.clone()).collect()
+    }
+
+    /// Removes the experiments that are not among `names`.
+    pub fn select_experiments(&mut self, names: &[String]) {
+        self.phases.retain(|it| !it.is_experiment || names.contains(&it.name));
+    }
+
+    /// Fails unless each of `names` is that of an experiment.
+    pub fn check_experiments(&self, names: &[String]) -> Result<(), Diagnostics> {
+        let all = self.experiments();
+        let Some(unknown) = names.iter().find(|name| !all.contains(name)) else { return Ok(()) };
+        let error = Diagnostic::new(format!("{} has no experiment `{unknown}`", self.name));
+        Err(if all.is_empty() { error } else { error.help(suggestion(unknown, &all)) }.into())
+    }
+
+    /// Replaces the experiments, if there are any, with one phase in which any fault may be generated.
+    /// Those that change nothing become ordinary phases, so that their checks remain.
+    pub fn replace_experiments(&mut self) {
+        if self.phases.iter().any(|phase| phase.is_experiment) {
+            self.phases
+                .retain(|it| !it.is_experiment || (it.steps.is_empty() && it.load.is_empty()));
+            self.phases.iter_mut().for_each(|phase| phase.is_experiment = false);
+            let phase = ScenarioPhase::new("random faults", PhaseLength::For(EXPLORATION));
+            self.phases.push(ScenarioPhase { explore: Some(ExploreBudget::default()), ..phase });
+        }
+    }
+}
+
+impl ScenarioPhase {
+    /// Returns true if the phase has expectations, or commands whose exit status is checked.
+    pub(crate) fn has_checks(&self) -> bool {
+        let has_command = self.steps.iter().any(|step| matches!(step.action, StepAction::Exec(_)));
+        has_command || !self.expect.is_empty() || self.length.workload().is_some()
+    }
+
+    /// Returns true if a step damages files. Healing does not undo that, so it would exempt later
+    /// experiments from liveness.
+    pub fn damages_files(&self) -> bool {
+        self.steps.iter().any(|step| step.action.fault().is_some_and(Fault::can_corrupt_data))
+    }
+}
+
+/// Reports phases that follow an experiment, and experiments with the same name.
+pub(super) fn check(phases: &[ScenarioPhase], problems: &mut FileProblems) {
+    let first = phases.iter().position(|phase| phase.is_experiment).unwrap_or(phases.len());
+    for (index, ScenarioPhase { name, is_experiment, .. }) in phases.iter().enumerate().skip(first)
+    {
+        if !is_experiment {
+            let help = "move it before the first experiment, or write `experiment:`";
+            problems.add_with_help(name.line, "a phase cannot follow an experiment", help);
+        } else if phases[first..index].iter().any(|other| other.name.value == name.value) {
+            let message = format!("two experiments are named `{}`", name.value);
+            problems.add_with_help(name.line, message, "rename one");
+        }
+    }
+}
