@@ -3,22 +3,21 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
 
 use squall_compose::plan::ServicePlan;
 use squall_compose::{ComposeMount, MountSource};
 use squall_container::images::{self, ImageKind};
+use squall_fault::disk::FileDamage;
 use squall_kubernetes::plan::WorkloadKind;
 use squall_record::Implementation;
+use squall_scenario::file::{Fault, KubectlVerb, ProcessAction, ScenarioPhase, ScenarioStep};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
-use crate::Discovery;
-use crate::faults::{FaultPlan, is_target};
-use crate::phases::FaultPhase;
-use crate::text::{list, quote, seconds};
-
-/// Time from a power loss until the next one, in addition to the measured startup, in seconds. It
-/// exceeds the timeout of a write that the power loss interrupts.
-const POWER_CYCLE_S: u64 = 12;
+use crate::experiment::{ExperimentPlanner, SECOND, on_hosts};
+use crate::services::{first_replica, is_target};
 
 /// Returns the services with a well-known server that is not a proxy and does not only monitor.
 pub(crate) fn well_known(plan: &ScenarioPlan) -> Vec<String> {
@@ -40,80 +39,107 @@ pub(crate) fn well_known(plan: &ScenarioPlan) -> Vec<String> {
     units.filter(is_datastore).map(|unit| unit.name.clone()).collect()
 }
 
-/// Adds a power loss and a replacement of `unit`, as far as the other faults do not cover them.
-pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to: &mut FaultPlan) {
-    let (name, target, pod) = (&unit.name, quote(&unit.name), quote(&unit.pods[0]));
-    let (files, is_redeployed) = (&found.datastores[name], to.redeployed.contains(name));
-    to.notes.push(format!("{name} stores the writes, so its durability is tested."));
-    let power_off = format!("power_off: {pod}, for: 1s");
-    let mut power_loss = FaultPhase::new(format!("power loss of {name}"), &power_off, 2);
-    let replace = |step: &str, grace_s| FaultPhase::new(format!("replace {name}"), step, grace_s);
-    let mut replacement = None;
-    let (has_mounts, shares_volume) = match &plan.cluster {
-        PlannedSystem::Compose(system) => {
-            let Some(service) = system.services.iter().find(|it| it.name == *name) else { return };
-            // Unsynced data survives some power losses. Kubernetes would delay a further restart.
-            let cycle_s = POWER_CYCLE_S + seconds(found.container_startup);
-            power_loss = power_loss.then(cycle_s, power_off, 2);
-            let (grace_s, unmounted) = (seconds(service.stop_grace), unmounted(service, files));
-            to.notes.extend(unmounted.map(|(path, _)| format!(
-                "{name} has no named volume for {path}, so `docker compose down` discards its data. Add `volumes: \
-                 [{name}-data:{path}]` to the service, and `volumes: {{{name}-data: {{}}}}` to the file, unless the data is a cache or a log."
-            )));
-            // `recreate` keeps anonymous volumes, but `down` and `up` start with new ones.
-            let is_guest = service.implementation.is_real();
-            let mut sources = service.mounts.iter().map(|mount| &mount.value.source);
-            let calls_it = |caller: &str| found.calls.contains(&(caller.to_owned(), name.clone()));
-            let callers = Vec::from_iter(system.services.iter().filter(|it| calls_it(&it.name)));
-            // `up` would repeat a job that creates the schema, but no step does.
-            let has_job = callers.iter().any(|it| found.completed_jobs.contains(&it.name));
-            if is_guest && to.is_simulated && !has_job && matches!(unmounted, Some((_, true))) {
-                let stop = replace(&format!("stop: {target}, for: {}s", grace_s + 2), 0);
-                let mut wipe = stop.then(grace_s + 1, format!("wipe: {target}"), 1);
-                // `up` also starts the callers again, which may create the schema.
-                let at_s = wipe.duration_s + 1 + seconds(found.container_startup);
-                let is_running =
-                    |name: &str| plan.outline.unit(name).is_some_and(|it| is_target(plan, it));
-                let callers = Vec::from_iter(callers.into_iter().filter(|it| is_running(&it.name)));
-                if let Some(grace_s) = callers.iter().map(|it| seconds(it.stop_grace)).max() {
-                    let names = list(callers.iter().map(|it| &it.name));
-                    wipe = wipe.then(at_s, format!("restart: [{names}]"), grace_s);
-                }
-                replacement = Some(wipe);
-            } else if !is_guest && sources.any(|it| matches!(it, MountSource::Path(_))) {
-                to.notes.push(format!("{name} is not replaced: its emulator loses bind mounts."));
-            } else if !is_redeployed {
-                replacement = Some(replace(&format!("recreate: {target}"), grace_s));
+impl ExperimentPlanner<'_> {
+    /// Returns true if the service stores writes that are read back.
+    pub(crate) fn is_datastore(&self, unit: &OutlineUnit) -> bool {
+        self.found.datastores.contains_key(&unit.name)
+            && !self.found.workload.collections.is_empty()
+    }
+
+    /// Returns a power loss and a replacement of a datastore, as far as other experiments do not
+    /// cover them.
+    pub(crate) fn durability(&self, unit: &OutlineUnit, is_redeployed: bool) -> Vec<ScenarioPhase> {
+        let (name, pod) = (slice::from_ref(&unit.name), &unit.pods[..1]);
+        let replace = |step| {
+            self.interrupting(
+                &format!("replace {}", first_replica(unit)),
+                vec![step],
+                Duration::ZERO,
+                name,
+            )
+        };
+        let (replacement, has_mounts, shares_volume) = match &self.plan.cluster {
+            PlannedSystem::Compose(system) => {
+                let mut all = system.services.iter();
+                let Some(service) = all.find(|it| it.name == unit.name) else { return Vec::new() };
+                // An emulator loses its bind mounts.
+                let is_replaceable = service.implementation.is_real()
+                    || service
+                        .mounts
+                        .iter()
+                        .all(|it| !matches!(it.value.source, MountSource::Path(_)));
+                let recreate = || replace(on_hosts(ProcessAction::Recreate, name, None));
+                let replacement = self.down_and_up(service, &system.services);
+                let replacement =
+                    replacement.or_else(|| (is_replaceable && !is_redeployed).then(recreate));
+                (replacement, !service.mounts.is_empty(), !service.volumes.is_empty())
             }
-            (!service.mounts.is_empty(), !service.volumes.is_empty())
-        }
-        PlannedSystem::Kubernetes(system, _) => {
-            let Some(workload) = system.workloads.iter().find(|it| it.name == *name) else {
-                return;
-            };
-            // No controller replaces a standalone pod.
-            if !is_redeployed && !matches!(workload.kind, WorkloadKind::Pod) {
-                let grace_s = seconds(workload.template.grace);
-                replacement = Some(replace(&format!("delete_pod: {pod}"), grace_s));
+            PlannedSystem::Kubernetes(system, _) => {
+                let mut all = system.workloads.iter();
+                let Some(workload) = all.find(|it| it.name == unit.name) else { return Vec::new() };
+                // No controller replaces a standalone pod.
+                let is_replaceable = !is_redeployed && !matches!(workload.kind, WorkloadKind::Pod);
+                let replacement =
+                    is_replaceable.then(|| replace(on_hosts(KubectlVerb::DeletePod, pod, None)));
+                let mut mounts = workload.template.containers.iter().flat_map(|it| &it.mounts);
+                (replacement, mounts.clone().next().is_some(), mounts.any(|it| it.shared.is_some()))
             }
-            let mut mounts = workload.template.containers.iter().flat_map(|it| &it.mounts);
-            (mounts.clone().next().is_some(), mounts.any(|it| it.shared.is_some()))
+        };
+        // For an application that keeps its data in memory, a power loss would repeat the kill. One
+        // with a mount may store the values compressed or encrypted.
+        let has_files =
+            !is_redeployed || !self.found.datastores[&unit.name].is_empty() || has_mounts;
+        let power_loss = (self.is_simulated && !shares_volume && has_files).then(|| {
+            let steps = vec![on_hosts(Fault::PowerOff, pod, Some(SECOND))];
+            self.interrupting(
+                &format!("power loss of {}", first_replica(unit)),
+                steps,
+                SECOND,
+                name,
+            )
+        });
+        power_loss.into_iter().chain(replacement).collect()
+    }
+
+    /// Imitates `docker compose down` and `up` for a service whose data is in an anonymous volume,
+    /// which `recreate` would keep.
+    fn down_and_up(
+        &self,
+        service: &ServicePlan,
+        all: &[Arc<ServicePlan>],
+    ) -> Option<ScenarioPhase> {
+        let name = slice::from_ref(&service.name);
+        let calls_it =
+            |it: &&Arc<ServicePlan>| self.found.calls.contains(&(it.name.clone(), name[0].clone()));
+        let callers = all.iter().filter(calls_it).map(|it| it.name.clone());
+        // `up` would repeat a job that creates the schema, but no step does.
+        let has_job = callers.clone().any(|it| self.found.completed_jobs.contains(&it));
+        let is_anonymous = has_anonymous_volume(service, &self.found.datastores[&service.name]);
+        if !is_anonymous || has_job || !service.implementation.is_real() || !self.is_simulated {
+            return None;
         }
-    };
-    to.replacements.extend(replacement);
-    if !to.is_simulated || shares_volume {
-        let reason = if shares_volume { "it shares a volume" } else { "this is a real platform" };
-        to.notes.push(format!("{name} is not tested for a power loss, because {reason}."));
-    } else if !is_redeployed || !files.is_empty() || has_mounts {
-        // For an application that keeps its data in memory, this would repeat the kill. One with a
-        // mount may store the values compressed or encrypted.
-        to.outages.push(power_loss);
+        let (grace, started) = (service.stop_grace, service.stop_grace + 2 * SECOND);
+        let mut steps = vec![
+            on_hosts(ProcessAction::Stop, name, Some(started)),
+            ScenarioStep {
+                at: grace + SECOND,
+                ..on_hosts(Fault::Damage(FileDamage::Wipe), name, None)
+            },
+        ];
+        // `up` also starts the callers again, which may create the schema.
+        let is_running =
+            |name: &String| self.plan.outline.unit(name).is_some_and(|it| is_target(self.plan, it));
+        let (callers, at) =
+            (Vec::from_iter(callers.filter(is_running)), started + SECOND + self.startup(name));
+        if !callers.is_empty() {
+            steps.push(ScenarioStep { at, ..on_hosts(ProcessAction::Restart, &callers, None) });
+        }
+        Some(self.interrupting(&format!("replace {}", service.name), steps, at, &callers))
     }
 }
 
-/// Returns the directory with the data unless a named volume or a bind mount may contain it, and
-/// whether it is an anonymous volume.
-fn unmounted<'a>(service: &'a ServicePlan, files: &'a BTreeSet<String>) -> Option<(&'a str, bool)> {
+/// Returns true if the data is in an anonymous volume, and no named volume or bind mount may contain it.
+fn has_anonymous_volume(service: &ServicePlan, files: &BTreeSet<String>) -> bool {
     let mounts = service.mounts.iter().map(|mount| &mount.value);
     let explicit = mounts.filter(|mount| mount.source != MountSource::Volume(String::new()));
     let has_data = |path: &str| files.iter().any(|file| Path::new(file).starts_with(path));
@@ -123,11 +149,9 @@ fn unmounted<'a>(service: &'a ServicePlan, files: &'a BTreeSet<String>) -> Optio
         matches!(it.source, MountSource::Volume(_)) || Path::new(&it.target).extension().is_none()
     };
     if explicit.clone().any(|it| has_data(&it.target) || (!is_exact && is_directory(it))) {
-        return None;
+        return false;
     }
-    let anonymous = service.kept_directories.iter().find(|path| {
+    service.kept_directories.iter().any(|path| {
         explicit.clone().all(|mount| mount.target != **path) && (files.is_empty() || has_data(path))
-    });
-    let parent = || Some((Path::new(files.first()?).parent()?.to_str()?, false));
-    anonymous.map(|path| (path.as_str(), true)).or_else(parent)
+    })
 }

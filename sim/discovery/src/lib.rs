@@ -1,8 +1,8 @@
 //! Generates the default scenario of a system that has no scenario file.
 //!
 //! Discovery is one simulated run without faults and with a fixed seed. A client tries the
-//! system's entry points, and the traffic shows which services each request reaches. The result is
-//! ordinary scenario text, so later stages need no special case.
+//! system's entry points, and the traffic shows which services each request reaches. The result is an
+//! ordinary scenario with one experiment per fault, so later stages need no special case.
 //!
 //! | module | contents |
 //! |---|---|
@@ -14,22 +14,27 @@
 //! | `crash_loop` | ends the run early if a container keeps crashing |
 //! | `startup_race` | delays services that start before their dependencies |
 //! | `select` | chooses the requests, and derives timing and dependencies |
-//! | `datastores` | chooses the faults of services that store writes |
+//! | `scenario`, `clients`, `description` | assemble the scenario |
+//! | `experiment` | builds the phase of one experiment |
+//! | `services` | kills, partitions, outages and redeploys |
+//! | `datastores` | the faults of services that store writes |
 //! | `write_calls` | finds the calls that a write causes, and chooses their faults |
-//! | `faults` | chooses the faults |
-//! | `text`, `phases` | write the scenario |
+//! | `outside` | clients that disconnect, and third parties that never respond |
 
+mod clients;
 mod crash_loop;
 mod datastores;
+mod description;
 mod entry;
 mod examples;
-mod faults;
-mod phases;
+mod experiment;
+mod outside;
 mod probe;
 mod run;
+mod scenario;
 mod select;
+mod services;
 mod startup_race;
-mod text;
 mod transport;
 mod write_calls;
 
@@ -64,10 +69,13 @@ pub struct Discovery {
     system_startup: Duration,
     /// The further time until the selected requests worked.
     warm_up: Duration,
-    /// The longest time that one container took to become ready.
-    container_startup: Duration,
+    /// The time that each service took to become ready and to listen.
+    startups: BTreeMap<String, Duration>,
+    /// The names outside the system that each service looked up.
+    third_parties: BTreeMap<String, Vec<String>>,
     /// The highest latency of the selected requests.
     latency: Duration,
+    /// What limits the result.
     notes: Vec<String>,
     /// The responses and logs of requests that failed. The scenario does not contain them.
     pub evidence: Vec<String>,

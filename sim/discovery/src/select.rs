@@ -34,6 +34,9 @@ pub(crate) fn select(
 ) -> Discovery {
     let record = evidence.record;
     plan.secrets.mask(&mut results.workload.notes);
+    results.workload.collections.iter_mut().for_each(|(write, read)| {
+        (*write, *read) = (plan.secrets.masked(write), plan.secrets.masked(read));
+    });
     let pods = Pods::new(&record.changes);
     let service = |host: &Name| pods.get(host.as_str()).map(|pod| pod.workload.to_string());
     let candidates = results.paths.iter().filter(|path| path.works()).map(|probed| {
@@ -71,7 +74,8 @@ pub(crate) fn select(
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
         warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),
-        container_startup: container_startup(record),
+        startups: startups(record, &pods),
+        third_parties: third_parties(plan, record),
         latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
         notes: note.iter().map(|note| plan.secrets.masked(note)).collect(),
         evidence: of_write.chain(of_read.flatten()).map(|it| plan.secrets.masked(&it)).collect(),
@@ -149,20 +153,37 @@ fn unresponsive_note(
     })
 }
 
-/// Returns the longest time from the last start of a container until it was ready and listening.
-fn container_startup(record: &RunRecord) -> Duration {
+/// Returns the time from the last start of each service's containers until they were ready and listening.
+fn startups(record: &RunRecord, pods: &Pods<'_>) -> BTreeMap<String, Duration> {
     let starts = record.events.iter().filter(|timed| timed.event == Event::ContainerStarted);
     let starts = BTreeMap::from_iter(starts.map(|one| (pod_name(one.host.as_str()), one.at_us)));
-    let ready_us = starts.into_iter().filter_map(|(name, start_us)| {
+    let ready = starts.into_iter().filter_map(|(name, start_us)| {
         let mut changes = record.changes.iter().filter(|change| change.at_us >= start_us);
         let ready = changes.find(
             |one| matches!(&one.state, State::Pod(pod) if pod.ready && pod.host().as_str() == name),
         );
-        Some(ready?.at_us - start_us)
+        Some((pods.service(name), Duration::from_micros(ready?.at_us - start_us)))
     });
-    let listening_ms = record.summary.startups.values().filter_map(|one| one.listening_ms);
-    let times = ready_us.map(Duration::from_micros).chain(listening_ms.map(Duration::from_millis));
-    times.max().unwrap_or_default()
+    let listening = record.summary.startups.iter().map(|(service, one)| {
+        (service.as_str(), Duration::from_millis(one.listening_ms.unwrap_or(one.assumed_ms)))
+    });
+    let mut all = BTreeMap::<String, Duration>::new();
+    for (service, time) in ready.chain(listening) {
+        let longest = all.entry(service.to_owned()).or_default();
+        *longest = time.max(*longest);
+    }
+    all
+}
+
+/// Returns the names with a domain that each service looked up, and that no container has.
+fn third_parties(plan: &ScenarioPlan, record: &RunRecord) -> BTreeMap<String, Vec<String>> {
+    let is_external = |name: &String| {
+        name.contains('.') && !name.ends_with(".local") && plan.secrets.masked(name) == *name
+    };
+    let mut all = record.unknown_names.clone();
+    all.values_mut().for_each(|names| names.retain(is_external));
+    all.retain(|_, names| !names.is_empty());
+    all
 }
 
 /// Returns the services of all samples, ordered by their position in a sample and then by name.

@@ -51,8 +51,7 @@ impl StartupRace {
     pub fn report(&self, discovery: &mut Discovery) {
         let services = Vec::from_iter(self.services.iter().map(String::as_str)).join(", ");
         discovery.notes.push(format!(
-            "Startup race: {services} failed to connect to a dependency and did not retry, so \
-             `system.startup` delays the start by {} s. Retry the connection, or wait for a health check.",
+            "Startup race: {services} failed to connect to a dependency and did not retry, so it starts {} s later here.",
             DELAY.as_secs()
         ));
     }

@@ -10,17 +10,20 @@ use squall_record::calls::CallFaultKind::{
 };
 use squall_runner::call_inventory::{DOWNTIME, LOSS_TIME, ObservedCall};
 use squall_runner::call_name::has_effect;
-use squall_scenario::{PlannedSystem, ScenarioPlan};
+use squall_scenario::ScenarioPlan;
+use squall_scenario::file::{
+    CallMessage, CallPattern, EVENT_CALL, EVENT_CONTAINER, EVENT_PEER, Failpoint, FailpointEvent,
+    Fault, Links, PhaseLength, ProcessAction, ScenarioPhase, ScenarioStep, StepAction,
+};
 
-use crate::faults::{FaultPlan, is_target};
-use crate::phases::FaultPhase;
-use crate::text::{CHECK_S, quote};
+use crate::experiment::{ExperimentPlanner, experiment, located, on_hosts, step};
+use crate::services::is_target;
 
-/// Limit on the virtual time of all faults of calls, apart from one recovery, in seconds.
-const BUDGET_S: u64 = 60;
+/// Maximum number of experiments. `squall sweep --each-call` tests all faults of all calls.
+const EXPERIMENTS_MAX: usize = 8;
 
-/// How long a failpoint waits for its call, in seconds. It exceeds the pause between two writes.
-const WAIT_S: u64 = 3;
+/// How long a failpoint waits for its call. It exceeds the pause between two writes.
+const WAIT: Duration = Duration::from_secs(3);
 
 /// The caller or callee of a call that differs between writes.
 const ANY: &str = "*";
@@ -94,50 +97,58 @@ pub(crate) fn find(
     ranked.into_iter().map(|(_, call)| call).filter(|call| seen.insert(call.clone())).collect()
 }
 
-/// Adds phases in which the calls fail one at a time, before the other faults.
-pub(crate) fn add(plan: &ScenarioPlan, calls: &[WriteCall], recovery_s: u64, to: &mut FaultPlan) {
-    let (loss_s, down_s) = (LOSS_TIME.as_secs(), DOWNTIME.as_secs());
-    let phase = |name: String| FaultPhase { name, omits_burst: true, ..FaultPhase::default() };
-    let (mut losses, mut kills) = (phase("lost messages".to_owned()), Vec::new());
-    // The kubelet doubles its delay with each restart, which would exceed the time for recovery.
-    let allows_kills = matches!(plan.cluster, PlannedSystem::Compose(_));
-    let (mut spent_s, mut count) = (0, 0);
-    for kind in [ResponseLost, RequestLost, CalleeKilled, CallerKilled] {
-        let is_loss = matches!(kind, ResponseLost | RequestLost);
-        let duration_s = WAIT_S + if is_loss { loss_s } else { down_s };
-        for WriteCall { caller, callee, pattern } in calls {
-            spent_s += duration_s + if is_loss { 0 } else { recovery_s + CHECK_S };
-            if spent_s > BUDGET_S || !(is_loss || allows_kills) {
-                continue;
-            }
-            let message = if kind == RequestLost { "request" } else { "response" };
-            let (call, from) = (quote(pattern), quote(caller));
-            let peer =
-                if callee == ANY { String::new() } else { format!("peer: {}, ", quote(callee)) };
-            let when = format!(
-                "when: {{before: {message}, call: {call}, in: {from}, {peer}within: {WAIT_S}s, optional: true"
-            );
-            if is_loss {
-                let (at_s, step) = (losses.duration_s, format!("{when}, stall: {loss_s}s}}"));
-                losses = losses.then(at_s, format!("{step}, reset: call"), duration_s);
-            } else {
-                let target = if kind == CalleeKilled { "peer" } else { "self" };
-                let step = format!("{when}}}, kill: {target}, for: {down_s}s");
-                let name = format!("kill during call {}", kills.len() + 1);
-                kills.push(phase(name).then(0, step, duration_s));
-            }
-            count += 1;
-        }
+impl ExperimentPlanner<'_> {
+    /// Returns the experiments in which one call of a write fails.
+    pub(crate) fn call_faults(&self) -> Vec<ScenarioPhase> {
+        let mut kinds = vec![ResponseLost, RequestLost, CalleeKilled, CallerKilled];
+        kinds.retain(|_| self.is_simulated && !self.found.workload.writers.is_empty());
+        let calls = &self.found.write_calls;
+        let all = kinds.into_iter().flat_map(|kind| calls.iter().map(move |call| (kind, call)));
+        all.take(EXPERIMENTS_MAX).map(|(kind, call)| self.call_fault(kind, call)).collect()
     }
-    if let Some(WriteCall { caller, callee, pattern }) = calls.first() {
+
+    fn call_fault(&self, kind: CallFaultKind, call: &WriteCall) -> ScenarioPhase {
         let [caller, callee] =
-            [caller, callee].map(|it| if it == ANY { "any service" } else { it });
-        to.notes.push(format!(
-            "The calls of a write, such as `{pattern}` from {caller} to {callee}, get {count} of {} \
-             faults; `squall sweep --each-call` tests all.",
-            CallFaultKind::NETWORK.len() * calls.len()
-        ));
+            [&call.caller, &call.callee].map(|it| if it == ANY { "a replica" } else { it });
+        let (name, killed) = match kind {
+            RequestLost => (format!("lose a request from {caller} to {callee}"), None),
+            CalleeKilled => {
+                (format!("kill {callee} before it responds"), Some((EVENT_PEER, callee)))
+            }
+            CallerKilled => {
+                (format!("kill {caller} while it calls {callee}"), Some((EVENT_CONTAINER, caller)))
+            }
+            _ => (format!("lose a response from {callee} to {caller}"), None),
+        };
+        let (action, duration) = match killed {
+            Some((target, service)) => {
+                // The kubelet restarts a container.
+                let kill = on_hosts(
+                    ProcessAction::Kill,
+                    &[target.to_owned()],
+                    self.is_compose().then_some(DOWNTIME),
+                );
+                (kill, DOWNTIME + self.startup(&[service.to_owned()]))
+            }
+            None => {
+                let links = Links::between(None, Some(located(&[EVENT_CALL.to_owned()])));
+                (step(Duration::ZERO, StepAction::on_links(Fault::Reset, links)), LOSS_TIME)
+            }
+        };
+        let pattern = CallPattern {
+            message: if kind == RequestLost { CallMessage::Request } else { CallMessage::Response },
+            name: Some(call.pattern.clone()),
+            peer: (call.callee != ANY).then(|| call.callee.clone().into()),
+        };
+        let failpoint = Failpoint {
+            target: call.caller.clone().into(),
+            event: FailpointEvent::Call(pattern),
+            nth: 1,
+            within: Some(WAIT),
+            stall: killed.is_none().then_some(LOSS_TIME),
+            is_optional: true,
+        };
+        let steps = vec![ScenarioStep { when: Some(failpoint), ..action }];
+        ScenarioPhase { steps, ..experiment(&name, PhaseLength::For(WAIT + duration)) }
     }
-    let phases = Some(losses).filter(|it| !it.steps.is_empty()).into_iter().chain(kills);
-    to.outages = phases.chain(std::mem::take(&mut to.outages)).collect();
 }

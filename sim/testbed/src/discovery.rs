@@ -1,9 +1,9 @@
-//! The default scenario of a project: runs discovery in a child process, and parses the result.
+//! The default scenario of a project: runs discovery in a child process.
 
 use squall_discovery::{Discovery, DiscoveryOutcome, StartupRace};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_scenario::file::{SystemManifests, SystemSpec};
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+use squall_scenario::file::SystemManifests;
+use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::examples::credentials;
 use crate::{OpenError, Project, child, project};
@@ -42,24 +42,16 @@ impl DefaultScenario {
         Self { plan: plan.clone(), discovery: Discovery::unverified(plan) }
     }
 
-    pub fn system(&self) -> &SystemSpec {
-        &self.plan.scenario.system
-    }
-
-    /// Returns the scenario as YAML, with this `system`.
-    pub fn text(&self, system: &SystemSpec, is_simulated: bool) -> String {
-        self.discovery.scenario_text(&self.plan, system, is_simulated)
-    }
-
-    pub(crate) fn scenario(
-        &self,
-        programs: &ProgramRegistry,
-        is_simulated: bool,
-    ) -> Result<Scenario, Diagnostics> {
-        let (file, text) =
-            (self.plan.scenario.file.clone(), self.text(self.system(), is_simulated));
-        Scenario::read_as(file, &text, None, &programs.invariants)
-            .map_err(|errors| self.plan.secrets.masked_errors(errors))
+    /// Returns the scenario for the simulation or for a real platform. If the project is explored,
+    /// generated faults replace its experiments.
+    pub fn scenario(&self, project: &Project, is_simulated: bool) -> Result<Scenario, Diagnostics> {
+        let result = self.discovery.scenario(&self.plan, is_simulated);
+        let mut scenario = result.map_err(|errors| self.plan.secrets.masked_errors(errors))?;
+        if project.selection.explore {
+            scenario.replace_experiments();
+            scenario.system.discard_unsynced = self.plan.scenario.system.discard_unsynced;
+        }
+        Ok(scenario)
     }
 }
 

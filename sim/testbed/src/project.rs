@@ -171,7 +171,8 @@ pub(crate) fn read_scenario(
         files,
         profiles,
         requests: _,
-        explore: _,
+        explore,
+        experiments: _,
         branch: _,
         shift_steps: _,
         call_fault: _,
@@ -188,6 +189,9 @@ pub(crate) fn read_scenario(
             Err(error) => Err(invalid("--setup", text, &error)),
         });
         scenario.system.setup = commands.collect::<Result<_, _>>()?;
+    }
+    if *explore && scenario.budgets().next().is_none() {
+        scenario.replace_experiments();
     }
     let examples = ProjectExamples::read(&mut scenario, selection, programs)?;
     if let Some(test) = test {

@@ -11,6 +11,7 @@ use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::controls::ControlCache;
+use crate::examples::credentials;
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
 use crate::{
@@ -50,7 +51,7 @@ impl Testbed {
     /// other machines simulate the runs.
     pub fn open_unchecked(mut project: Project) -> Result<Self, OpenError> {
         if let Some(default) = DefaultScenario::discover(&project)? {
-            project = project.with_scenario(default.scenario(&project.programs, true)?)?;
+            project = project.with_scenario(default.scenario(&project, true)?)?;
         }
         if project.generator.needs_baseline(&project.selection) {
             project.check_sandbox()?;
@@ -82,6 +83,14 @@ impl Testbed {
     pub fn with_call_fault(&self, fault: CallFault) -> Self {
         let mut project = self.0.clone();
         project.selection.call_fault = Some(fault);
+        Self(project)
+    }
+
+    /// Returns this testbed with [`Selection::experiments`].
+    #[must_use]
+    pub fn with_experiments(&self, names: Vec<String>) -> Self {
+        let mut project = self.0.clone();
+        project.selection.experiments = names;
         Self(project)
     }
 
@@ -136,7 +145,7 @@ impl Testbed {
                 }
             };
             let default = default.unwrap_or_else(|| DefaultScenario::unverified(project.base()));
-            scenario = default.scenario(programs, false)?;
+            scenario = default.scenario(&project, false)?;
             discovery::check_reachable(&scenario)?;
             project = real(&scenario)?;
         }
@@ -221,6 +230,11 @@ impl Testbed {
     /// See [`Project::request_hint`].
     pub fn request_hint(&self) -> Option<RequestHint> {
         self.0.request_hint()
+    }
+
+    /// Returns true if the scenario may contain credentials from the examples of `--request`.
+    pub fn has_example_credentials(&self) -> bool {
+        credentials(&self.0.examples.examples.requests).is_some()
     }
 
     /// Returns true if any phase has an `explore` budget.

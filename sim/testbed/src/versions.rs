@@ -45,8 +45,9 @@ pub fn open_versions(
     if scenario.is_generated() {
         let plan = project::plan(scenario.clone(), programs)?;
         let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
-        if let Some(default) = DefaultScenario::discover(&Project { examples, ..project })? {
-            scenario = default.scenario(programs, true)?;
+        let project = Project { examples, ..project };
+        if let Some(default) = DefaultScenario::discover(&project)? {
+            scenario = default.scenario(&project, true)?;
             scenario.system.start_time = None; // each version has its own certificates
         }
     }

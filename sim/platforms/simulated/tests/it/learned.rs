@@ -83,7 +83,7 @@ fn derive(mode: &str, examples: &[ExampleRequest]) -> DerivedWorkload {
 /// Asserts that `set` has the result `passed` for each writer, and that no other check fails.
 #[track_caller]
 fn assert_run(mode: &str, workload: &DerivedWorkload, passed: bool) {
-    let DerivedWorkload { write_clients, final_phase, invariants, writers, notes, .. } = workload;
+    let DerivedWorkload { write_clients, invariants, writers, notes, .. } = workload;
     assert!(!writers.is_empty(), "{mode}: {notes:#?}");
     let directory = tempfile::tempdir().unwrap();
     let compose = format!(
@@ -99,7 +99,6 @@ clients:
 phases:
   - {{phase: before, for: 3s}}
   - {{phase: crash, for: 5s, steps: [{{kill: app, for: 1s}}]}}
-{final_phase}
 invariants:
 {invariants}"
     );

@@ -5,6 +5,7 @@ mod fake_api;
 
 use squall_discovery::{DiscoveryOutcome, Examples, discover};
 use squall_record::Verdict;
+use squall_scenario::file::write::write;
 
 use crate::common::{exec, serialized_plan, simulate};
 use fake_api::PASSWORD;
@@ -40,18 +41,19 @@ fn run(mode: &str) -> (Verdict, String) {
             return (record.summary.verdict, record.summary.unsupported.concat());
         }
     };
-    let text = discovery.scenario_text(&system, &system.scenario.system, true);
+    let text = write(&discovery.scenario(&system, true).unwrap(), "");
     assert!(!text.contains(PASSWORD) && text.contains("- set:"), "{text}");
     let real = |allows_writes| {
         let mut system = system.clone();
         system.permissions.allows_writes = allows_writes;
-        discovery.scenario_text(&system, &system.scenario.system, false)
+        write(&discovery.scenario(&system, false).unwrap(), "")
     };
-    assert!(!real(false).contains("/signup'") && !real(false).contains("concurrent"));
-    assert!(real(true).contains("api is not tested for a power loss"), "{}", real(true));
+    let reads = real(false);
+    assert!(!reads.contains("name: write-") && !reads.contains("concurrent"), "{reads}");
+    assert!(real(true).contains("name: write-"), "{}", real(true));
+    assert!(real(true).contains("concurrent") && !real(true).contains("hang up"), "{}", real(true));
     assert!(!text.contains("power_off"), "the data is only in memory: {text}");
-    // The client of `GET /` does not contribute to `set`.
-    let record = simulate(&plan(&text.replace("rate: 3/s", "rate: 1/s")), 1);
+    let record = simulate(&plan(&text), 1);
     let summary = record.summary;
     let (set, others): (Vec<_>, Vec<_>) =
         summary.invariants.into_iter().partition(|one| one.name == "set");

@@ -1,0 +1,54 @@
+//! Describes the default scenario.
+
+use squall_record::untrusted::{list_names, one_line};
+use squall_scenario::ScenarioPlan;
+use squall_scenario::file::HttpUrl;
+
+use crate::{Discovery, SelectedRequest, datastores};
+
+const LINE_CHARS_MAX: usize = 1_000;
+
+/// Maximum number of requests of each kind in the first line.
+const NAMED_MAX: usize = 2;
+
+/// Returns a paragraph with the requests and what limits the result, and one with the details.
+pub(crate) fn describe(plan: &ScenarioPlan, found: &Discovery) -> String {
+    let mut summary = vec![requests(found)];
+    let is_reached = |name: &String| found.calls.iter().any(|(_, callee)| callee == name);
+    let stores = datastores::well_known(plan);
+    if found.workload.collections.is_empty() && !stores.is_empty() && !stores.iter().any(is_reached)
+    {
+        summary
+            .push(format!("No request reaches {}, so the run cannot pass.", stores.join(" or ")));
+    }
+    summary.extend(found.notes.iter().cloned());
+    let details = found.requests.iter().map(|SelectedRequest { url, host, services, .. }| {
+        let host = host.as_ref().map(|host| format!(" (Host: {host})")).unwrap_or_default();
+        match services.len() {
+            0 => format!("GET {url}{host} is not known to work."),
+            _ => format!("GET {url}{host} reaches {}.", services.join(", ")),
+        }
+    });
+    let details = details.chain(found.workload.notes.iter().cloned());
+    let lines = summary.into_iter().chain([String::new()]).chain(details);
+    Vec::from_iter(lines.map(|line| one_line(&line, LINE_CHARS_MAX)))
+        .join("\n")
+        .trim_end()
+        .to_owned()
+}
+
+/// Returns `Writes with POST /orders, reads with GET /orders.`
+fn requests(found: &Discovery) -> String {
+    let collections = &found.workload.collections;
+    let writes = list_names(collections.iter().map(|(write, _)| &**write), NAMED_MAX);
+    let reads = list_names(collections.iter().map(|(_, read)| &**read), NAMED_MAX);
+    if !writes.is_empty() {
+        return format!("Writes with {writes}, reads with {reads}.");
+    }
+    let urls = found.requests.iter().filter_map(|it| HttpUrl::parse(&it.url).ok());
+    let reads = Vec::from_iter(urls.map(|url| format!("GET {}", url.path_only())));
+    match list_names(reads.into_iter(), NAMED_MAX) {
+        reads if reads.is_empty() => "No write is known.".to_owned(),
+        reads => format!("Reads with {reads}. No write is known."),
+    }
+}

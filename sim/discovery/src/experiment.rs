@@ -1,0 +1,122 @@
+//! Builds the phase of one experiment, and the experiments without faults.
+
+use std::time::Duration;
+
+use squall_scenario::ScenarioPlan;
+use squall_scenario::file::{
+    ExpectedQuantity, Fault, LoadChange, Located, PhaseExpectation, PhaseLength, RequestPace,
+    ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
+};
+use squall_scenario::units::{Comparison, QuantityKind};
+
+use crate::Discovery;
+
+const TENTH: Duration = Duration::from_millis(100);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+
+/// The time before a fault in addition to the latency. It exceeds the pause between two writes.
+const LEAD: Duration = Duration::from_millis(600);
+
+/// Duration of the burst of writes before a fault.
+const BURST: Duration = Duration::from_millis(40);
+
+/// The time after the last step, in addition to the startup of its targets.
+const TAIL: Duration = Duration::from_millis(500);
+
+const NO_FAULTS: Duration = Duration::from_secs(3);
+
+/// The number of writes that the concurrent users of a collection send together.
+const CONCURRENT_WRITES: u32 = 24;
+
+/// The input from which experiments are chosen. Each module of experiments adds its methods.
+pub(crate) struct ExperimentPlanner<'a> {
+    pub(crate) plan: &'a ScenarioPlan,
+    pub(crate) found: &'a Discovery,
+    pub(crate) clients: &'a [ScenarioClient],
+    pub(crate) is_simulated: bool,
+}
+
+impl ExperimentPlanner<'_> {
+    pub(crate) fn no_faults(&self) -> ScenarioPhase {
+        let mut phase = experiment("no faults", PhaseLength::For(NO_FAULTS));
+        let all = Comparison::read("100%", QuantityKind::Share).map(ExpectedQuantity::Success);
+        phase.expect.extend(all.map(|quantity| PhaseExpectation { line: 0, quantity }));
+        phase
+    }
+
+    /// Writes may be rejected here, but those that are acknowledged must not overwrite each other.
+    pub(crate) fn concurrent_writes(&self) -> Option<ScenarioPhase> {
+        let writers = &self.found.workload.concurrent_writers;
+        let users = self.clients.iter().find(|it| writers.contains(&it.name))?.users;
+        let name = format!("no faults, {users} concurrent writers");
+        let load = self.clients.iter().map(|it| {
+            let load = if writers.contains(&it.name) { LoadChange::On } else { LoadChange::Off };
+            (it.name.value.clone(), load)
+        });
+        let phase = experiment(&name, PhaseLength::Requests(CONCURRENT_WRITES));
+        Some(ScenarioPhase { load: load.collect(), ..phase })
+    }
+
+    /// Returns an experiment whose `steps` follow a burst of writes, so that they interrupt one. It
+    /// ends `duration` after their start, and after the startup of the services in `restarted`.
+    pub(crate) fn interrupting(
+        &self,
+        name: &str,
+        steps: Vec<ScenarioStep>,
+        duration: Duration,
+        restarted: &[String],
+    ) -> ScenarioPhase {
+        let start = LEAD + round_up(self.found.latency * 2, TENTH);
+        let steps = steps.into_iter().map(|it| ScenarioStep { at: start + it.at, ..it });
+        let length = start + duration + self.startup(restarted) + TAIL;
+        let mut phase = experiment(name, PhaseLength::For(length));
+        phase.steps.extend(self.set_writers(start - BURST, pause(Duration::from_millis(1))));
+        phase.steps.extend(steps);
+        phase.steps.extend(self.set_writers(start, LoadChange::On));
+        phase.steps.sort_by_key(|it| it.at);
+        phase
+    }
+
+    /// Returns the step that changes the load of the writers, if there are any.
+    pub(crate) fn set_writers(&self, at: Duration, load: LoadChange) -> Option<ScenarioStep> {
+        let loads = Vec::from_iter(self.found.workload.writers.iter().map(|it| (it.clone(), load)));
+        (!loads.is_empty()).then(|| step(at, StepAction::Load(loads)))
+    }
+
+    /// Returns the longest startup time of these services.
+    pub(crate) fn startup(&self, services: &[String]) -> Duration {
+        let times = services.iter().filter_map(|name| self.found.startups.get(name));
+        round_up(times.max().copied().unwrap_or_default(), TENTH)
+    }
+}
+
+pub(crate) fn experiment(name: &str, length: PhaseLength) -> ScenarioPhase {
+    ScenarioPhase { is_experiment: true, ..ScenarioPhase::new(name, length) }
+}
+
+pub(crate) fn step(at: Duration, action: StepAction) -> ScenarioStep {
+    ScenarioStep { line: 0, at, when: None, action, duration: None }
+}
+
+/// Returns a step at the start that injects a fault into hosts, and undoes it after `duration`.
+pub(crate) fn on_hosts(
+    fault: impl Into<Fault>,
+    hosts: &[String],
+    duration: Option<Duration>,
+) -> ScenarioStep {
+    ScenarioStep { duration, ..step(Duration::ZERO, StepAction::on_hosts(fault, located(hosts))) }
+}
+
+pub(crate) fn located(names: &[String]) -> Vec<Located<String>> {
+    names.iter().cloned().map(Located::from).collect()
+}
+
+/// Returns the load of a client that pauses after each response.
+pub(crate) fn pause(pause: Duration) -> LoadChange {
+    LoadChange::Pace(RequestPace::Closed { pause })
+}
+
+/// Rounds up to a multiple of `unit`.
+pub(crate) fn round_up(time: Duration, unit: Duration) -> Duration {
+    unit * time.as_nanos().div_ceil(unit.as_nanos()) as u32
+}

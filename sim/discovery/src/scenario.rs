@@ -1,0 +1,120 @@
+//! Assembles the default scenario: a warm-up, followed by one experiment per fault.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use squall_fault::disk::UnsyncedDiscard;
+use squall_host::Diagnostics;
+use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, ExitRule, PhaseLength, ScenarioPhase};
+use squall_scenario::{Scenario, ScenarioPlan};
+
+use crate::experiment::{ExperimentPlanner, SECOND, round_up};
+use crate::{Discovery, clients, datastores, description};
+
+/// The shortest warm-up in the simulation, and on a real platform.
+const WARM_UP_MIN: Duration = Duration::from_secs(2);
+const REAL_WARM_UP_MIN: Duration = Duration::from_secs(10);
+
+impl Discovery {
+    /// Returns the scenario for the system of `plan`. On a real platform, it sends writes only if the
+    /// plan's permissions allow them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a scenario cannot express one of the requests.
+    pub fn scenario(
+        &self,
+        plan: &ScenarioPlan,
+        is_simulated: bool,
+    ) -> Result<Scenario, Diagnostics> {
+        let allows_writes = is_simulated || plan.permissions.allows_writes;
+        let found = &if allows_writes { self.clone() } else { self.without_writes() };
+        let (clients, invariants) = clients::all(plan, found)?;
+        let planner = ExperimentPlanner { plan, found, clients: &clients, is_simulated };
+        // Other seeds and platforms may be slower.
+        let warm_up = found.startups.values().fold(found.warm_up * 3 / 2, |max, it| max.max(*it));
+        let warm_up_min = if is_simulated { WARM_UP_MIN } else { REAL_WARM_UP_MIN };
+        let warm_up = PhaseLength::For(warm_up_min + round_up(warm_up, SECOND));
+        let mut phases = vec![ScenarioPhase::new("warm-up", warm_up)];
+        phases.extend(planner.experiments());
+
+        let mut system = plan.scenario.system.clone();
+        system.startup_timeout =
+            round_up(found.system_startup * 2, SECOND).max(DEFAULT_STARTUP_TIMEOUT);
+        let mut scenario = Scenario {
+            description: Some(description::describe(plan, found)),
+            system,
+            allow_ineffective_faults: true,
+            clients,
+            phases,
+            invariants,
+            ..Scenario::clone(&plan.scenario)
+        };
+        // A job may complete after the warm-up.
+        let jobs = plan
+            .outline
+            .units
+            .iter()
+            .filter(|it| !it.is_job && found.completed_jobs.contains(&it.name));
+        scenario.exits.extend(jobs.map(|it| (it.name.clone().into(), ExitRule::Allowed)));
+        if scenario.may_lose_power() {
+            // One power loss must find every write that was acknowledged before it was synced.
+            scenario.system.discard_unsynced = UnsyncedDiscard::All;
+        }
+        // Writes that are read back cannot pass without the services that store them.
+        let mut tested = datastores::well_known(plan);
+        tested.retain(|_| found.workload.collections.is_empty());
+        let tested = Vec::from_iter(tested.into_iter().map(Into::into));
+        scenario.negative_control = (!tested.is_empty()).then_some(tested);
+        Ok(scenario)
+    }
+
+    fn without_writes(&self) -> Self {
+        let mut found = self.clone();
+        let workload = std::mem::take(&mut found.workload);
+        (found.workload.read_clients, found.workload.notes) =
+            (workload.read_clients, workload.notes);
+        if !workload.write_clients.is_empty() {
+            found
+                .notes
+                .push("No writes are sent on a real platform without `--allow-writes`.".into());
+        }
+        found
+    }
+}
+
+impl ExperimentPlanner<'_> {
+    /// Returns all experiments, those that are most likely to fail first.
+    fn experiments(&self) -> Vec<ScenarioPhase> {
+        let (datastores, others): (Vec<_>, Vec<_>) =
+            self.targets().into_iter().partition(|unit| self.is_datastore(unit));
+        let (redeploys, redeployed) = self.redeploys();
+        let mut all = vec![self.no_faults()];
+        all.extend(self.concurrent_writes());
+        for unit in &datastores {
+            all.push(self.kill(unit));
+            all.extend(self.durability(unit, redeployed.contains(&unit.name)));
+        }
+        all.extend(others.iter().map(|unit| self.kill(unit)));
+        all.extend(self.partitions());
+        all.extend(self.call_faults());
+        all.extend(redeploys);
+        if self.is_simulated {
+            all.extend(self.disconnects());
+            all.extend(self.third_parties());
+            all.extend(self.outages());
+        }
+        all.sort_by_key(ScenarioPhase::damages_files);
+        let mut names = BTreeSet::new();
+        for phase in &mut all {
+            let name = phase.name.value.clone();
+            for number in 2.. {
+                if names.insert(phase.name.value.clone()) {
+                    break;
+                }
+                phase.name.value = format!("{name} ({number})");
+            }
+        }
+        all
+    }
+}
