@@ -166,6 +166,5 @@ fn is_between(timed: &TimedEvent, one: &Name, other: &Name) -> bool {
 
 /// Formats a time as in the run report.
 pub(super) fn format_time(us: u64) -> String {
-    let ms = us / 1000;
-    format!("{:02}:{:02}.{:03}", ms / 60_000, ms / 1000 % 60, ms % 1000)
+    format!("{}.{:03} s", us / 1_000_000, us / 1000 % 1000)
 }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_container::images;
 use squall_record::request_trace::{FaultHit, Message, TraceNote};
 use squall_record::{
-    Contact, ContactKind, Fault, FaultEffects, FaultInterval, HostFault, Name, Operation, Outcome,
-    ProcessAction, ProcessLife, RequestTrace,
+    AnomalyKind, Contact, ContactKind, Fault, FaultEffects, FaultInterval, HostFault, Name,
+    Operation, Outcome, ProcessAction, ProcessLife, RequestRecord, RequestTrace,
 };
 
 use super::needle::plain;
@@ -17,35 +17,64 @@ use crate::request_trace::fault::format_time;
 /// Maximum number of messages, and of file writes, in a trace.
 const STEPS_MAX: usize = 20;
 
-/// The indices of the faults' events in the record, and the trace. Its explanation lacks a subject.
-type Explanation = (Vec<usize>, RequestTrace);
+/// The fields of a [`squall_record::ValueTrace`] that explain it.
+#[derive(Default)]
+pub(super) struct Explanation {
+    pub(super) faults: Vec<usize>,
+    pub(super) stopped_host: Option<Name>,
+    pub(super) trace: RequestTrace,
+}
+
+/// What a lost or unfinished value is compared to. See [`RelatedWrites`](super::RelatedWrites).
+pub(super) struct LossContext<'a> {
+    pub(super) kind: AnomalyKind,
+    pub(super) control: Option<&'a TracedValue<'a>>,
+    pub(super) concurrent: &'a [TracedValue<'a>],
+    pub(super) has_stopped: bool,
+}
+
+/// Events with their times, in any order.
+type Timeline = Vec<(u64, String)>;
 
 type Faults<'a> = Vec<&'a FaultInterval<'a>>;
 
 pub(super) struct TracedValue<'a> {
     pub(super) effects: &'a FaultEffects<'a>,
+    pub(super) request: &'a RequestRecord,
     pub(super) write: &'a Operation,
-    pub(super) trail: &'a Trail,
+    /// The value as reports quote it.
+    pub(super) text: String,
+    pub(super) trail: Trail,
 }
 
 impl<'a> TracedValue<'a> {
-    /// Explains a loss by the last host that had the value. `control` is the trail of a value that
-    /// was not lost.
-    pub(super) fn explain_loss(&self, control: Option<&Trail>) -> Explanation {
-        let hops = &self.trail.hops;
-        let last = hops.iter().rfind(|hop| !(hop.is_read && hop.is_relayed)).unwrap_or(&hops[0]);
-        let (from, to) = (self.label(&last.from), self.label(&last.to));
-        match last.arrived_us {
-            _ if last.is_read => self.lost_in(&last.from, last.sent_us, None, control),
-            Some(at_us) => self.lost_in(&last.to, at_us, Some(from), control),
-            None => {
-                let (sent_us, peers) = (last.sent_us, BTreeSet::from([&last.to]));
-                let faults = self.faults(&last.from, &peers, sent_us, self.missing_us(sent_us));
-                let at = format_time(sent_us);
-                let detail = format!("{from} sent it at {at}, and {to} never received it");
-                self.explain(format!("was lost between {from} and {to}"), vec![detail], faults)
-            }
+    /// Explains a loss by the last host that had the value.
+    pub(super) fn explain_loss(&self, context: &LossContext<'_>) -> Explanation {
+        let (hops, mut taken) = (&self.trail.hops, BTreeSet::new());
+        let last = if context.kind == AnomalyKind::Lost {
+            hops.iter().rfind(|hop| !(hop.is_read && hop.is_relayed))
+        } else {
+            // An unfinished item is also stored and read, which does not advance its work.
+            Vec::from_iter(self.trail.transfers().filter(|hop| taken.insert(self.services(hop))))
+                .pop()
+        };
+        let last = last.unwrap_or(&hops[0]);
+        if last.is_read || last.arrived_us.is_some() {
+            return self.lost_in(last, context);
         }
+        let (sent_us, peers) = (last.sent_us, BTreeSet::from([&last.to]));
+        let faults = self.faults(&last.from, &peers, sent_us, self.missing_us(sent_us));
+        let (from, to) = self.services(last);
+        let timeline = vec![
+            (sent_us, format!("{}, which never arrived", self.describe(last))),
+            self.acknowledgement(),
+        ];
+        self.explain(
+            format!("{from} does not repeat a write that {to} never received"),
+            timeline,
+            Vec::new(),
+            faults,
+        )
     }
 
     /// Explains a duplicate by the first hop that was repeated during a fault, or else at all.
@@ -65,47 +94,57 @@ impl<'a> TracedValue<'a> {
         });
         let Some((all, faults)) = repeated.min_by_key(|(all, it)| (it.is_empty(), all[1].sent_us))
         else {
-            let location = "was repeated within a host, or in messages in which it is not visible";
-            return self.explain(location.to_owned(), Vec::new(), Vec::new());
+            let title =
+                "a write was repeated within a host, or in messages in which it is not visible";
+            return self.explain(
+                title.to_owned(),
+                vec![self.acknowledgement()],
+                Vec::new(),
+                Vec::new(),
+            );
         };
         let (from, to) = self.services(all[0]);
-        let [first, second] = [all[0], all[1]].map(|hop| format_time(hop.sent_us));
-        let detail = format!(
-            "{to} received it {} times; {from} sent it at {first} and again at {second}",
-            all.len()
-        );
-        self.explain(format!("was repeated from {from} to {to}"), vec![detail], faults)
+        let again =
+            format!("{} again; {to} received it {} times", self.describe(all[1]), all.len());
+        let timeline = vec![(all[0].sent_us, self.describe(all[0])), (all[1].sent_us, again)];
+        self.explain(
+            format!("{from} repeats a write, and {to} applies it again"),
+            timeline,
+            Vec::new(),
+            faults,
+        )
     }
 
-    /// Explains a loss in `host`, which at `since_us` received the value from `sender`, or returned
-    /// it for the last time.
-    fn lost_in(
-        &self,
-        host: &Name,
-        since_us: u64,
-        sender: Option<&str>,
-        control: Option<&Trail>,
-    ) -> Explanation {
-        let (name, service, at) = (self.label(host), self.service(host), format_time(since_us));
+    /// Explains a loss in the host that received the value in the hop `last`, or returned it in that
+    /// hop for the last time.
+    fn lost_in(&self, last: &Hop, context: &LossContext<'_>) -> Explanation {
+        let (host, since_us) = match last.arrived_us {
+            Some(at_us) if !last.is_read => (&last.to, at_us),
+            _ => (&last.from, last.sent_us),
+        };
+        let (name, service) = (self.label(host), self.service(host));
         let taken = BTreeSet::from_iter(self.trail.transfers().map(|hop| self.services(hop)));
-        let control_hops = || control.into_iter().flat_map(Trail::transfers);
+        let control_hops = || context.control.into_iter().flat_map(|it| it.trail.transfers());
         let next = control_hops()
-            .filter(|_| sender.is_some())
+            .filter(|_| !last.is_read)
             .find(|hop| self.service(&hop.from) == service && !taken.contains(&self.services(hop)));
-        let stored_us = self.trail.transfers().rfind(|hop| hop.to == *host).map(|hop| hop.sent_us);
-        let file =
-            self.trail.files.iter().find(|it| it.host == *host && Some(it.at_us) >= stored_us);
-        let mut details = vec![format!(
-            "{name} {} at {at}{}; {}",
-            sender.map_or("last returned it".to_owned(), |it| format!("received it from {it}")),
-            next.map_or(String::new(), |hop| format!(
-                " and never sent it to {}",
-                self.service(&hop.to)
-            )),
-            file.map_or("no write to a file was observed".to_owned(), |file| {
-                format!("it was written to {} at {}", file.path, format_time(file.at_us))
-            })
-        )];
+        let mut timeline = vec![self.acknowledgement()];
+        timeline.push(if last.is_read {
+            (since_us, format!("{name} returned {} for the last time", self.text))
+        } else {
+            (last.sent_us, self.describe(last))
+        });
+        if let Some((next, control)) = next.zip(context.control).filter(|_| context.has_stopped) {
+            timeline.push((
+                next.sent_us,
+                format!("{}, the last value on this hop", control.describe(next)),
+            ));
+            return self.stopped_at(next, timeline);
+        }
+        let copy = self.trail.transfers().rfind(|hop| hop.to == *host);
+        let is_after_copy = |at_us| Some(at_us) >= copy.map(|hop| hop.sent_us);
+        let file = self.trail.files.iter().find(|it| it.host == *host && is_after_copy(it.at_us));
+        timeline.extend(file.map(|it| (it.at_us, format!("{name} wrote it to {}", it.path))));
 
         let mut peers = self.servers(host);
         let visible =
@@ -134,49 +173,139 @@ impl<'a> TracedValue<'a> {
             faults = self.faults(host, &all.collect(), since_us, until_us);
             faults.retain(|fault| fault.is_on_links());
         }
+        let (mut notes, has_no_fault) = (Vec::new(), faults.is_empty());
         // Without a read, the value may have been overwritten before a fault that preserves files.
-        if is_stored && sender.is_some() && !faults.iter().any(|fault| may_discard_files(fault)) {
+        if is_stored && !last.is_read && !faults.iter().any(|fault| may_discard_files(fault)) {
             let hint = faults.first().map_or(String::new(), |fault| {
-                let (hosts, at) = (fault.host_list(), format_time(fault.from_us));
                 format!(
-                    ", or not recovered after the next fault ({hosts}: {} at {at})",
-                    fault.event.event
+                    ", or not recovered after {} at {}",
+                    fault.event.describe(),
+                    format_time(fault.from_us)
                 )
             });
-            details.push(format!("it was then overwritten or deleted{hint}"));
+            notes.push(format!("it was then overwritten or deleted{hint}"));
             faults.clear();
         }
         if let Some(exit) = exit.filter(|_| faults.is_empty()) {
-            let (status, at) = (exit.status, format_time(exit.at_us));
-            details.push(format!("{name} exited with status {status} at {at}"));
+            timeline.push((exit.at_us, format!("{name} exited with status {}", exit.status)));
+        } else if has_no_fault
+            && next.is_none()
+            && hidden.is_empty()
+            && let Some(explanation) = self.overwritten_in(host, context.concurrent)
+        {
+            return explanation;
         }
         // A replica discards the values that its primary has lost.
-        let copy = self.trail.transfers().rfind(|hop| hop.to == *host);
-        if let Some(copy) = copy.filter(|hop| !hop.is_request && sender.is_none()) {
+        if let Some(copy) = copy.filter(|hop| !hop.is_request && last.is_read) {
             let mut earlier = self.faults(&copy.from, &BTreeSet::new(), copy.sent_us, since_us);
             earlier.retain(|fault| fault.event.event.ends_processes());
             if !earlier.is_empty() {
                 let source = self.label(&copy.from);
-                details.push(format!("{name} got it from {source}, which may have lost it first"));
+                notes.push(format!("{name} got it from {source}, which may have lost it first"));
                 faults.splice(0..0, earlier);
             }
         }
-        if hidden.is_empty() {
+        let own =
+            Vec::from_iter(faults.iter().filter(|it| self.effects.targets(it, host.as_str())));
+        let has = |is_kind: &dyn Fn(&Fault) -> bool| {
+            own.iter().any(|it| it.event.event.fault().is_some_and(is_kind))
+        };
+        let title = if !hidden.is_empty() {
+            notes.push(format!(
+                "{name} may have sent it to {}, where TLS, compression or a binary encoding would hide it",
+                Vec::from_iter(hidden).join(" or ")
+            ));
+            format!("a missing write was last seen in {service}")
+        } else if let Some(next) = next {
+            let to = self.service(&next.to);
+            notes.push(format!("{name} never sent it to {to}"));
+            if last.is_request {
+                format!("{service} acknowledges a write before it sends it to {to}")
+            } else {
+                format!("{service} takes an item from {} and can lose it", self.service(&last.from))
+            }
+        } else if has(&Fault::replaces_container) {
+            let directory = file.and_then(|it| Some(it.path.rsplit_once('/')?.0));
+            notes.push(format!(
+                "help: keep {} in a named or persistent volume",
+                directory.unwrap_or("the data")
+            ));
+            format!("{service} loses its data when its container is replaced")
+        } else if has(&|it| *it == Fault::PowerOff || (it.ends_processes() && file.is_none())) {
             // A power loss discards what was not synced, and a kill only what was not written.
-            let is_volatile = faults.iter().any(|fault| {
-                let is_unwritten = fault.event.event.is(ProcessAction::Kill) && file.is_none();
-                self.effects.targets(fault, host.as_str())
-                    && (is_unwritten || fault.event.event.is(Fault::PowerOff))
+            notes.push(match file {
+                Some(_) => format!("{name} had not synced that file, or could not recover it"),
+                None => format!("{name} had not written it to a file"),
             });
-            let settings = self.durability(service).filter(|_| is_volatile);
-            details.extend(settings.map(|it| format!("{name} is durable only with {it}")));
-            return self.explain(format!("was lost in {name}"), details, faults);
-        }
-        details.push(format!(
-            "{name} may have sent it to {}, where TLS, compression or a binary encoding would hide it",
-            Vec::from_iter(hidden).join(" or ")
-        ));
-        self.explain(format!("was last seen in {name}"), details, faults)
+            notes.extend(
+                self.durability(service)
+                    .map(|it| format!("help: {service} is durable only with {it}")),
+            );
+            format!("{service} acknowledges a write before it stores it")
+        } else {
+            format!("{service} lost a write")
+        };
+        self.explain(title, timeline, notes, faults)
+    }
+
+    /// Explains that no value has crossed a hop since `last`.
+    fn stopped_at(&self, last: &Hop, timeline: Timeline) -> Explanation {
+        let (from, to) = self.services(last);
+        let mut faults =
+            self.faults(&last.from, &BTreeSet::from([&last.to]), last.sent_us, u64::MAX);
+        faults.truncate(1);
+        let (client, title) = if last.is_request {
+            (&last.from, format!("{from} has stopped sending writes to {to}"))
+        } else {
+            (&last.to, format!("{to} has stopped taking items from {from}"))
+        };
+        let explanation = self.explain(title, timeline, Vec::new(), faults);
+        Explanation { stopped_host: Some(client.clone()), ..explanation }
+    }
+
+    /// Explains a loss by the first concurrent write that reached `host` after this one.
+    fn overwritten_in(&self, host: &Name, concurrent: &[TracedValue<'_>]) -> Option<Explanation> {
+        let own = self.trail.transfers().rfind(|hop| hop.to == *host)?;
+        let others = concurrent.iter().filter_map(|other| {
+            let hop = other
+                .trail
+                .transfers()
+                .find(|hop| hop.to == *host && hop.sent_us >= own.sent_us)?;
+            Some((other, hop))
+        });
+        let (other, hop) = others.min_by_key(|(_, hop)| hop.sent_us)?;
+        let (from, to) = self.services(hop);
+        let timeline = vec![
+            (own.sent_us, self.describe(own)),
+            (
+                hop.sent_us,
+                format!(
+                    "{}, from a concurrent request, and without {}",
+                    other.describe(hop),
+                    self.text
+                ),
+            ),
+            self.acknowledgement(),
+        ];
+        let title = match self.effects.pods.get(hop.from.as_str()) {
+            Some(_) => {
+                format!("concurrent requests to {from} overwrite each other's writes in {to}")
+            }
+            None => format!("concurrent requests to {to} overwrite each other's writes"),
+        };
+        Some(self.explain(title, timeline, Vec::new(), Vec::new()))
+    }
+
+    /// Returns `api → db  "order7"`.
+    fn describe(&self, hop: &Hop) -> String {
+        format!("{} → {}  {}", self.label(&hop.from), self.label(&hop.to), self.text)
+    }
+
+    fn acknowledgement(&self) -> (u64, String) {
+        (
+            self.request.ended_us(),
+            format!("the client got {} for {}", self.request.outcome, self.text),
+        )
     }
 
     /// Returns the end of the first read that lacks the value and contains one that was written
@@ -226,14 +355,16 @@ impl<'a> TracedValue<'a> {
         all
     }
 
-    fn explain(&self, location: String, details: Vec<String>, faults: Faults<'a>) -> Explanation {
+    fn explain(
+        &self,
+        title: String,
+        mut timeline: Timeline,
+        notes: Vec<String>,
+        faults: Faults<'a>,
+    ) -> Explanation {
         let mut trace = RequestTrace::default();
-        let mut path = Vec::new();
         for hop in self.trail.transfers().take(STEPS_MAX) {
             let (from, to) = (self.label(&hop.from), self.label(&hop.to));
-            if !path.contains(&(from, to)) {
-                path.push((from, to));
-            }
             let [from, to] = [from, to].map(|name| host_index(&mut trace, &name.into()));
             let what = if hop.is_request { "request" } else { "response" }.to_owned();
             let (sent_us, arrived_us) = (hop.sent_us, hop.arrived_us);
@@ -256,6 +387,7 @@ impl<'a> TracedValue<'a> {
             let mut events = self.effects.record.events.iter();
             indices.extend(events.position(|event| std::ptr::eq(event, fault.event)));
             for timed in fault.events() {
+                timeline.push((timed.at_us, timed.describe()));
                 let host = (!fault.is_on_links()).then(|| host_index(&mut trace, &timed.host));
                 let (what, hosts) = (timed.event.to_string(), Vec::from_iter(host));
                 trace.faults.push(FaultHit {
@@ -266,19 +398,22 @@ impl<'a> TracedValue<'a> {
                 });
             }
         }
-        let path = Vec::from_iter(path.iter().map(|(from, to)| format!("{from} → {to}")));
-        let mut lines = vec![location];
-        lines.extend((!path.is_empty()).then(|| format!("path: {}", path.join(", "))));
-        lines.extend(details);
-        if faults.is_empty() {
-            lines.push("no fault is known to have affected this hop".to_owned());
-        }
+        timeline.sort_by_key(|(at_us, _)| *at_us);
+        let mut lines = vec![title];
+        lines.extend(
+            timeline.iter().map(|(at_us, text)| format!("{:>9}  {text}", format_time(*at_us))),
+        );
+        lines.extend(notes);
         if self.trail.is_number {
             lines.push(
                 "this is uncertain, because a number can also occur in other data".to_owned(),
             );
         }
-        (indices, RequestTrace { why: lines.join("\n"), ..trace })
+        Explanation {
+            faults: indices,
+            stopped_host: None,
+            trace: RequestTrace { why: lines.join("\n"), ..trace },
+        }
     }
 
     /// Returns the durability settings of a service's well-known image.
