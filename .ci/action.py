@@ -55,6 +55,10 @@ def read_run(text):
         for it in phase["expectations"]:
             checks.append((it["passed"], f"{it['what']} in {phase['name']}", f"expected {it['expected']}, got {it['actual']}", None))
     checks += [(None, "unsupported behaviour", what, None) for what in summary.get("unsupported", [])]
+    checks += [(False, it["name"], it["reason"], None) for it in summary.get("experiments", []) if it["verdict"] == "failed"]
+    if summary.get("experiments"):
+        for path in pathlib.Path(scenario).parent.glob("squall/findings/*.yaml"):
+            copy_finding(path)
     for passed, title, message, location in checks:
         if not passed:
             yield passed is False and summary["verdict"] == "failed", title, message, scenario, location
@@ -66,14 +70,18 @@ def read_sweep(text):
     summaries = [line["summary"] for line in map(json.loads, text.split("\n")[:-1]) if "summary" in line]
     for summary in summaries[-1:]:
         for finding in summary.get("findings", []):
-            path = finding["file"] and repository_file(finding["file"])
-            if path:
-                (FINDINGS / path).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(path, FINDINGS / path)
+            if finding["file"]:
+                copy_finding(finding["file"])
         locations = {(it["file"], it["name"]): it.get("location") for it in summary.get("properties", [])}
         for it in summary["failures"]:
             message = f"{it['text']}\nreplay: {it['replay']}"
             yield it["verdict"] != "inconclusive", it["name"], message, it["file"], locations.get((it["file"], it["name"]))
+
+
+def copy_finding(file):
+    if path := repository_file(str(file)):
+        (FINDINGS / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(path, FINDINGS / path)
 
 
 def position(scenario, location):

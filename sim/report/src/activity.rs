@@ -58,7 +58,7 @@ pub(crate) fn during_faults(record: &RunRecord, starts_us: &[u64]) -> Vec<Activi
     all
 }
 
-/// Returns the time, the container and the faults: `00:07.512 db: killed`.
+/// Returns the time, the container and the faults: `7.512 s db: killed`.
 pub(crate) fn heading(activity: &TargetActivity) -> String {
     let triggers = activity.triggers.iter().map(|trigger| match trigger {
         ActivityTrigger::Kill => "killed".to_owned(),

@@ -79,7 +79,7 @@ pub(crate) fn not_passed(summary: &Summary) -> Vec<CheckRow<'_>> {
     all.filter(|one| one.passed != Some(true)).collect()
 }
 
-/// Lists the faults that the run did not test: `db at 00:03.000, api at 00:09.000`.
+/// Lists the faults that the run did not test: `db at 3.000 s, api at 9.000 s`.
 pub(crate) fn describe_untested(summary: &Summary) -> String {
     let all = untested_faults(summary).into_iter();
     Vec::from_iter(all.map(|one| format!("{} at {}", one.what, crate::time::clock(one.at_us))))

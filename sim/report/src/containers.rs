@@ -2,9 +2,6 @@
 
 use squall_record::{BuildInfo, ContainerInfo, Implementation};
 
-/// Maximum number of container names listed in one group.
-const NAMED_MAX: usize = 8;
-
 pub(crate) fn describe_implementation(container: &ContainerInfo) -> String {
     let program = container.program.rsplit('/').next().unwrap_or_default();
     match container.implementation {
@@ -31,27 +28,6 @@ pub(crate) fn describe_with_assumptions(container: &ContainerInfo) -> String {
 pub(crate) fn lines(containers: &[ContainerInfo]) -> Vec<String> {
     let lines = group_by_description(containers, describe_with_assumptions).into_iter();
     lines.map(|(names, description)| format!("{}: {description}", names.join(", "))).collect()
-}
-
-/// Returns container names and their implementation with its version, without assumptions: `web1,
-/// web2`, `built-in emulator of nginx:1.27`.
-pub(crate) fn implementation_groups(containers: &[ContainerInfo]) -> Vec<(String, String)> {
-    let describe = |container: &ContainerInfo| {
-        let image = container.image.as_deref().and_then(|image| image.rsplit('/').next());
-        match (container.implementation, image) {
-            (Implementation::Emulator, Some(image)) => format!("built-in emulator of {image}"),
-            (Implementation::Image, Some(image)) => format!("the image {image}"),
-            _ => describe_implementation(container),
-        }
-    };
-    let all = group_by_description(containers, describe).into_iter().map(|(names, description)| {
-        let names = match names.len().checked_sub(NAMED_MAX) {
-            Some(more @ 2..) => format!("{} and {more} more", names[..NAMED_MAX].join(", ")),
-            _ => names.join(", "),
-        };
-        (names, description)
-    });
-    all.collect()
 }
 
 /// Groups container names by description, without duplicates.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use squall_record::{Dependency, Invariant, Property, RequestRecord, RunRecord};
 
-use crate::time::{clock, span};
+use crate::time::{clock, column, span};
 use crate::{operation, values};
 use squall_record::untrusted::one_line;
 
@@ -62,7 +62,7 @@ pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> 
 }
 
 /// Returns the time, container and source location of a property's example:
-/// `at 00:12.345 in api, app.py:31`.
+/// `at 12.345 s in api, app.py:31`.
 pub(crate) fn origin(property: &Property) -> Option<String> {
     let example = property.example.as_ref();
     let example = example.map(|one| format!("at {} in {}", clock(one.at_us), one.container));
@@ -149,10 +149,10 @@ pub(crate) fn label(request: &RequestRecord) -> String {
     }
 }
 
-/// Returns the invocation time and duration of a request: `00:12.345 +2.0 ms`.
+/// Returns the invocation time and duration of a request: `12.345 s +2.0 ms`.
 pub(crate) fn interval(request: &RequestRecord) -> String {
     let from_us = operation::invoked_us(request);
-    format!("{} +{:8}", clock(from_us), span(request.ended_us() - from_us))
+    format!("{} +{:8}", column(from_us), span(request.ended_us() - from_us))
 }
 
 /// Formats an edge of the cycle: `T1 ─rw→ T2: read [1] of key 4, before 3 was appended`.

@@ -7,7 +7,8 @@ use squall_record::{
 };
 
 use crate::evidence::{self, LINE_CHARS_MAX};
-use crate::time::clock;
+use crate::explanation::Explanation;
+use crate::time::column;
 use crate::{activity, headline, request_trace, values};
 use squall_record::untrusted::one_line;
 
@@ -19,6 +20,11 @@ const FAULTS_MAX: usize = 5;
 
 /// Number of earlier faults for which the activity of their targets is shown.
 const ACTIVITY_FAULTS_MAX: usize = 3;
+
+/// Returns a key that is equal for failed runs that need only one explanation.
+pub fn cause(record: &RunRecord) -> String {
+    Explanation::first(record).key
+}
 
 /// A failed check and its possible causes.
 #[derive(Debug, Serialize)]
@@ -89,7 +95,7 @@ impl<'a> FailureExplanation<'a> {
         });
         for TimedEvent { at_us, host, event, .. } in &earlier_faults[skipped..] {
             let fault = one_line(&format!("{host}: {event}"), LINE_CHARS_MAX);
-            lines.push(format!("  {}  {fault}", clock(*at_us)));
+            lines.push(format!("  {}  {fault}", column(*at_us)));
         }
         if self.request().is_some_and(|index| !check.blames.contains(&index)) {
             lines

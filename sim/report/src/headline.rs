@@ -4,18 +4,16 @@ use squall_record::{
     Invariant, PropertyKind, ReplacedContainers, RunRecord, Summary, THE_SYSTEM_STARTS, Verdict,
 };
 
-use crate::impact;
 use squall_record::untrusted::one_line;
 
 /// Maximum length of a check's name or detail in the headline, in characters.
 const TEXT_MAX: usize = 300;
 
-/// Returns the failed check of a failed run, the reason for an inconclusive run, or the client
-/// impact of a run that passed.
+/// Returns the failed check of a failed run, or the reason for an inconclusive run.
 pub(crate) fn detail(record: &RunRecord) -> Option<String> {
     let summary = &record.summary;
     match summary.verdict {
-        Verdict::Passed => impact::summarize(record),
+        Verdict::Passed => None,
         Verdict::Failed => describe_checks(summary, Some(false)),
         Verdict::Inconclusive if !summary.unsupported.is_empty() => describe_unsupported(summary),
         Verdict::Inconclusive => describe_checks(summary, None),
@@ -70,10 +68,7 @@ pub(crate) fn describe_violation(check: &Invariant) -> String {
     }
     match check.property.as_ref().map(|property| property.kind) {
         None if check.anomalies.is_empty() => format!("{name} is violated"),
-        None => {
-            let all = Vec::from_iter(check.anomalies.iter().map(ToString::to_string));
-            format!("{name}: {}", one_line(&all.join(", and "), TEXT_MAX))
-        }
+        None => one_line(&check.statement(), TEXT_MAX),
         Some(PropertyKind::Unreachable) => format!("\"{name}\" was reached"),
         Some(_) => format!("\"{name}\" is violated"),
     }

@@ -129,7 +129,18 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
         evidence: one.location.iter().map(|at| format!("declared in {}", printable(at))).collect(),
     });
     let properties = properties.into_iter().map(case).chain(unmet).collect();
+    let experiments = summary.experiments.iter().map(|one| JunitCase {
+        name: &one.name,
+        element: match one.verdict {
+            Verdict::Passed => one.has_no_effect().then_some("skipped"),
+            Verdict::Failed => Some("failure"),
+            Verdict::Inconclusive => Some("error"),
+        },
+        message: crate::experiments::detail(one),
+        evidence: Vec::new(),
+    });
     let whole = [
+        ("experiments", summary.virtual_ms, experiments.collect()),
         (INVARIANTS, summary.virtual_ms, invariants),
         (PROPERTIES, summary.virtual_ms, properties),
     ];

@@ -3,7 +3,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`text`] | terminal output: a one-screen summary, optionally with each phase |
+//! | [`text`] | terminal output: the results and their causes, optionally with each phase |
 //! | [`activity`] | what the target of a fault was doing |
 //! | [`metrics`] | per-phase metrics and their comparison tolerance |
 //! | [`json`] | the summary and the full record as JSON |
@@ -33,12 +33,13 @@ mod containers;
 pub mod dump;
 mod escape;
 mod evidence;
+mod experiments;
+mod explanation;
 mod exposure;
+mod failing_service;
 pub mod failure;
-mod findings;
 mod headline;
 pub mod history;
-mod impact;
 pub mod json;
 pub mod junit;
 pub mod markdown;

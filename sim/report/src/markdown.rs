@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
-use crate::{MARK, checks, containers, evidence, headline, operation, outages};
+use crate::{MARK, checks, containers, evidence, experiments, headline, operation, outages};
 use squall_record::untrusted::{is_unprintable, list_names, one_line};
 
 /// Maximum number of checks whose evidence is shown.
@@ -20,20 +20,30 @@ const NAMES_MAX: usize = 10;
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let summary = &record.summary;
-    let (mark, separator) = match summary.verdict {
-        Verdict::Passed => ("✅", ", and "),
-        Verdict::Failed => ("❌", ": "),
-        Verdict::Inconclusive => ("❔", ": "),
+    let mark = match summary.verdict {
+        Verdict::Passed => "✅",
+        Verdict::Failed => "❌",
+        Verdict::Inconclusive => "❔",
     };
     let verdict = summary.verdict.as_str();
     write!(out, "{MARK}\n### {mark} {} {verdict}", Plain(&summary.scenario))?;
     write!(out, "{}", Plain(&headline::replaced_containers(record)))?;
     if let Some(detail) = headline::detail(record) {
-        write!(out, "{separator}{}", Plain(&detail))?;
+        write!(out, ": {}", Plain(&detail))?;
     }
     writeln!(out, "{}\n", Plain(&summary.verdict_suffix()))?;
     write_not_passed(out, record)?;
-    if summary.phases.iter().any(|phase| phase.requests > 0 || !phase.expectations.is_empty()) {
+    if !summary.experiments.is_empty() {
+        writeln!(out, "| result | experiment | effect |\n|---|---|---|")?;
+        for one in &summary.experiments {
+            let (label, detail) = (experiments::label(one).0, experiments::detail(one));
+            writeln!(out, "| {label} | {} | {} |", Plain(&one.name), Plain(&detail))?;
+        }
+    } else if summary
+        .phases
+        .iter()
+        .any(|phase| phase.requests > 0 || !phase.expectations.is_empty())
+    {
         writeln!(
             out,
             "| phase | {}s | failed | p50 | p99 | max latency | checks passed |\n|---|--:|--:|--:|--:|--:|--:|",
@@ -43,7 +53,8 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
             row(out, phase)?;
         }
     }
-    let impacts = outages::impacts(record);
+    let mut impacts = outages::impacts(record);
+    impacts.retain(|_| summary.experiments.is_empty());
     if !impacts.is_empty() {
         writeln!(out)?;
     }

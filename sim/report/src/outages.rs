@@ -1,17 +1,13 @@
 //! The impact of each fault: the results of requests while it was active, and how quickly the system
 //! recovered.
 //!
-//! An outage is a fault that stops a whole host. The effects of concurrent faults are included, and
-//! the description mentions them.
+//! An outage is a fault that stops a whole host. The effects of concurrent faults are included.
 
-use squall_record::{
-    AnomalyKind, Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord,
-};
+use squall_record::{Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord, TimedEvent};
 
 use crate::exposure::{FaultExposure, exposures};
-use crate::findings::{FindingSeverity, targets_without_traffic};
+use crate::operation;
 use crate::time::span;
-use crate::{operation, values};
 
 /// Maximum number of outages listed.
 pub(crate) const MAX: usize = 20;
@@ -31,9 +27,6 @@ pub(crate) struct FaultImpact {
     pub(crate) description: String,
     /// False if the fault affected nothing.
     pub(crate) is_conclusive: bool,
-    pub(crate) severity: FindingSeverity,
-    /// The highest latency of the exposed requests.
-    pub(crate) slowest_us: u64,
 }
 
 /// Returns the impact of each outage and signal, in time order.
@@ -45,15 +38,10 @@ pub(crate) fn impacts(record: &RunRecord) -> Vec<FaultImpact> {
 
 /// Returns the impact of each fault of any kind, in time order.
 pub(crate) fn all_impacts(record: &RunRecord) -> Vec<FaultImpact> {
-    let all = exposures(record);
-    all.iter().map(|exposure| impact(record, exposure, &all)).collect()
+    exposures(record).iter().map(|exposure| impact(record, exposure)).collect()
 }
 
-fn impact(
-    record: &RunRecord,
-    exposure: &FaultExposure<'_>,
-    all: &[FaultExposure<'_>],
-) -> FaultImpact {
+fn impact(record: &RunRecord, exposure: &FaultExposure<'_>) -> FaultImpact {
     let fault = &exposure.fault;
     let requests = Vec::from_iter(record.requests.iter().filter(|one| exposure.includes(one)));
     let failures = Vec::from_iter(requests.iter().copied().filter(|one| !one.is_ok()));
@@ -61,11 +49,6 @@ fn impact(
     let was_failing =
         requests.is_empty() && record.requests.iter().any(|one| exposure.overlaps(one));
     let is_conclusive = ineffective.is_none() && !was_failing;
-    let severity = if is_conclusive {
-        FindingSeverity::new(record, exposure, &requests)
-    } else {
-        FindingSeverity::Untested
-    };
     let description = match ineffective {
         Some(one) => format!("inconclusive: {}", one.why),
         None if was_failing => "inconclusive: requests were already failing before it".to_owned(),
@@ -73,40 +56,12 @@ fn impact(
             let duration_us = fault.restored_us.map(|us| us.saturating_sub(fault.from_us));
             duration_us.map(|us| format!("for {}", span(us))).unwrap_or_default()
         }
-        None if severity == FindingSeverity::Untested && !requests.is_empty() => {
-            format!("no traffic: {}", targets_without_traffic(record, fault).join(", "))
-        }
         None => {
-            let others = all.iter().filter(|other| !std::ptr::eq(*other, exposure));
-            let others = others.filter(|other| other.fault.overlaps(fault.from_us, fault.end_us()));
-            let others = others.filter(|other| failures.iter().any(|one| other.includes(one)));
-            let others = Vec::from_iter(others.map(|other| &other.fault));
-            let is_masked =
-                others.iter().any(|other| other.overlaps(fault.end_us(), fault.end_us()));
-            let effect = describe_effect(record, exposure, &requests, is_masked);
-            let effect = effect + &exposure.prior.describe().unwrap_or_default();
-            match others[..] {
-                [] => effect,
-                [other] => format!("{effect}; overlaps with {}", name(other)),
-                _ => format!("{effect}; overlaps with {} other faults", others.len()),
-            }
-        }
-    };
-    let value = values::affected_by(record, fault);
-    let (severity, description) = match value {
-        None => (severity, description),
-        Some(value) => {
-            let is_lost = value.kind == AnomalyKind::Lost;
-            let severity =
-                if is_lost { FindingSeverity::LostWrite } else { FindingSeverity::DuplicatedWrite };
-            let errors =
-                if failures.is_empty() { String::new() } else { format!("; {description}") };
-            (severity, values::summary(value) + &errors)
+            describe_effect(record, exposure, &requests)
+                + &exposure.prior.describe().unwrap_or_default()
         }
     };
     FaultImpact {
-        severity,
-        slowest_us: requests.iter().map(|one| one.latency_us).max().unwrap_or(0),
         at_us: fault.from_us,
         failed: if ineffective.is_some() { 0 } else { failures.len() },
         affects_processes: fault.is_outage() || fault.event.event.signal().is_some(),
@@ -117,23 +72,15 @@ fn impact(
             _ => name(fault),
         },
         description,
-        is_conclusive: is_conclusive || value.is_some(),
+        is_conclusive,
     }
 }
 
-/// Returns `db killed`, `db: cpu stress` or the description of a link fault.
 fn name(fault: &FaultInterval<'_>) -> String {
-    let (event, hosts) = (&fault.event.event, fault.host_list());
-    match event.fault() {
-        Some(Fault::Link(_) | Fault::Reset) => event.to_string(),
-        Some(Fault::Process(_) | Fault::PowerOff | Fault::Kubectl(_) | Fault::Pod(_)) => {
-            format!("{hosts} {event}")
-        }
-        _ => format!("{hosts}: {event}"),
-    }
+    TimedEvent { host: fault.host_list().as_str().into(), ..fault.event.clone() }.describe()
 }
 
-pub(crate) fn find_ineffective<'a>(
+fn find_ineffective<'a>(
     record: &'a RunRecord,
     fault: &FaultInterval<'_>,
 ) -> Option<&'a IneffectiveFault> {
@@ -147,13 +94,11 @@ pub(crate) fn find_ineffective<'a>(
     })
 }
 
-/// Describes the results of the `requests` that were exposed to a fault. `is_masked` means that
-/// another fault was still active at its end, so that the recovery cannot be measured.
+/// Describes the results of the `requests` that were exposed to a fault.
 fn describe_effect(
     record: &RunRecord,
     exposure: &FaultExposure<'_>,
     requests: &[&RequestRecord],
-    is_masked: bool,
 ) -> String {
     let (fault, noun) = (&exposure.fault, operation::noun(&record.requests));
     let Some(slowest_us) = requests.iter().map(|one| one.latency_us).max() else {
@@ -175,14 +120,13 @@ fn describe_effect(
         }
     };
     match (fault.restored_us, fault.to_us) {
-        (Some(restored_us), _) if is_masked => rate(restored_us),
         (Some(restored_us), _) => {
             let recovery = describe_recovery(record, restored_us, exposure);
             let recovery = recovery.map(|text| format!(", {text} after it was restored"));
             rate(restored_us) + &recovery.unwrap_or_default()
         }
         (None, None) => rate(u64::MAX),
-        (None, Some(_)) if is_masked || last_failure.sent_us <= fault.from_us => count,
+        (None, Some(_)) if last_failure.sent_us <= fault.from_us => count,
         (None, Some(_)) => {
             format!("{count}, the last one {} later", span(last_failure.sent_us - fault.from_us))
         }

@@ -132,16 +132,22 @@ fn run(
     }
     sections::head(out, record, named.map(|(_, name)| name))?;
     writeln!(out, "<main>\n<div class=\"content\">")?;
-    violations::write(out, record, link_prefix)?;
-    sections::write_reasons(out, &record.summary)?;
-    sections::write_outages(out, record)?;
     charts(out)?;
     sections::write_sampling_note(out, &record.requests, data.points())?;
-    sections::notable(out, record, &notable, link_prefix)?;
-    sections::phases(out, record)?;
-    sections::write_activity(out, record)?;
-    sections::write_events(out, record, link_prefix)?;
+    sections::write_experiments(out, &record.summary)?;
+    sections::write_reasons(out, &record.summary)?;
+    sections::collapsed(out, "Evidence", |out| violations::write(out, record, link_prefix))?;
+    sections::collapsed(out, "Requests", |out| {
+        sections::write_outages(out, record)?;
+        sections::notable(out, record, &notable, link_prefix)?;
+        sections::phases(out, record)
+    })?;
+    sections::collapsed(out, "Events", |out| {
+        sections::write_activity(out, record)?;
+        sections::write_events(out, record, link_prefix)
+    })?;
     writeln!(out, "</div>\n<aside>")?;
+    sections::write_run_info(out, record)?;
     sections::write_checks(out, &record.summary)?;
     sections::write_notes(out, &record.summary)?;
     sections::write_containers(out, record)?;

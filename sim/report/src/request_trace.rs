@@ -26,13 +26,13 @@ pub fn text(trace: &RequestTrace) -> String {
     text.push('\n');
     for Line { at_us, hosts, what } in &lines {
         let width = widest.unwrap_or_default();
-        let _ = writeln!(text, "  {}  {hosts:width$}  {what}", clock(*at_us));
+        let _ = writeln!(text, "  {:>10}  {hosts:width$}  {what}", clock(*at_us));
     }
     text
 }
 
-/// Returns `db: killed, 00:08.2622 to 00:09.0000`.
-pub(crate) fn describe_fault(trace: &RequestTrace, fault: &FaultHit) -> String {
+/// Returns `db: killed, 8.2622 s to 9.0000 s`.
+fn describe_fault(trace: &RequestTrace, fault: &FaultHit) -> String {
     // A link fault's description already names both ends.
     let targets = match fault.hosts.as_slice() {
         [host] => format!("{}: ", name(trace, *host)),
@@ -78,10 +78,8 @@ fn name(trace: &RequestTrace, host: usize) -> &str {
     trace.hosts.get(host).map_or("?", |name| name.as_str())
 }
 
-/// Formats a time since the start of the run as `01:20.2503`. Messages can be less than a
+/// Formats a time since the start of the run as `80.2503 s`. Messages can be less than a
 /// millisecond apart.
 fn clock(us: u64) -> String {
-    let tenths = us / 100;
-    let (minutes, seconds) = (tenths / 600_000, tenths / 10_000 % 60);
-    format!("{minutes:02}:{seconds:02}.{:04}", tenths % 10_000)
+    format!("{}.{:04} s", us / 1_000_000, us / 100 % 10_000)
 }

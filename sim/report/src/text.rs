@@ -1,5 +1,6 @@
-//! The terminal report: a one-screen summary, optionally preceded by the details of each phase.
+//! The terminal report: a brief one by default, or one with every phase, container and fault.
 
+mod brief;
 mod checks;
 mod phase;
 mod summary;
@@ -14,7 +15,7 @@ use squall_record::{
     ContainerInfo, Log, Name, PhaseView, PlatformKind, RunRecord, Summary, Verdict,
 };
 
-use crate::time::{clock, span};
+use crate::time::{column, span};
 use crate::{containers, headline, operation};
 use squall_record::untrusted::printable;
 pub use table::TextTable;
@@ -34,9 +35,9 @@ const VALUE: Style = AnsiColor::Cyan.on_default();
 pub enum Verbosity {
     /// Only the verdict line.
     Quiet,
-    /// One screen: containers, requests, faults, checks, the verdict and the replay command.
+    /// The result of each check or experiment, the explanation of each failure, and the verdict.
     Normal,
-    /// The normal report, plus each phase and all assumptions, notes and ignored settings.
+    /// Each container, phase, fault and check, and all assumptions, notes and ignored settings.
     Verbose,
 }
 
@@ -65,13 +66,14 @@ impl<W: Write> TextReport<W> {
         if self.verbosity == Verbosity::Quiet {
             self.out.write_unwrapped(&verdict_line(record))?;
             return self.out.flush();
+        } else if self.verbosity == Verbosity::Normal {
+            self.results(record)?;
+            return self.conclusion(record, None);
         }
         let title = title(&summary.scenario, summary.platform);
         self.head(&title, origin.description.as_deref(), summary.seed)?;
         self.containers(&origin.containers)?;
-        if self.verbosity == Verbosity::Verbose {
-            record.views().try_for_each(|view| self.phase(&view))?;
-        }
+        record.views().try_for_each(|view| self.phase(&view))?;
         self.summary(record)?;
         self.footer(record)
     }
@@ -95,13 +97,9 @@ impl<W: Write> TextReport<W> {
         self.out.flush()
     }
 
-    /// Writes each container's implementation and, if verbose, all assumptions about it.
+    /// Writes each container's implementation, and all assumptions about it.
     pub fn containers(&mut self, all: &[ContainerInfo]) -> io::Result<()> {
-        if self.verbosity == Verbosity::Verbose {
-            containers::lines(all).iter().try_for_each(|line| self.dimmed_line(line))?;
-        } else {
-            summary::write_containers(&mut self.out, all)?;
-        }
+        containers::lines(all).iter().try_for_each(|line| self.dimmed_line(line))?;
         self.out.flush()
     }
 
@@ -129,24 +127,22 @@ impl<W: Write> TextReport<W> {
         self.out.flush()
     }
 
-    /// Writes the results of the whole run, ending with the verdict.
+    /// Writes the verbose results of the whole run, ending with the verdict.
     pub fn summary(&mut self, record: &RunRecord) -> io::Result<()> {
         let (out, summary) = (&mut self.out, &record.summary);
-        let is_verbose = self.verbosity == Verbosity::Verbose;
-        if is_verbose {
-            writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
-            phase::write_overview(out, summary, operation::noun(&record.requests))?;
-        }
+        writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
+        phase::write_overview(out, summary, operation::noun(&record.requests))?;
         let width = out.width();
         summary::write_requests(out, record, width)?;
         for one in &summary.phases {
             phase::write_moved(out, &one.moved.from_earlier, &format!("\"{}\"", one.name))?;
         }
-        summary::write_faults(out, record, is_verbose)?;
+        summary::write_faults(out, record)?;
+        summary::write_experiments(out, summary)?;
         summary::write_activity(out, record)?;
-        summary::write_checks(out, record, is_verbose)?;
-        summary::write_stacks(out, record, is_verbose)?;
-        summary::write_notes(out, summary, is_verbose)?;
+        summary::write_checks(out, record)?;
+        summary::write_stacks(out, record)?;
+        summary::write_notes(out, summary)?;
         writeln!(out, "\n{}", verdict_line(record))?;
         for exit in &summary.exits {
             writeln!(out, "  {OPEN}{}{OPEN:#}", printable(exit))?;
@@ -157,7 +153,7 @@ impl<W: Write> TextReport<W> {
                 out,
                 "  {OPEN}faults without effect, not covered by the verdict: {untested}{OPEN:#}"
             )?;
-            for one in crate::checks::untested_faults(summary).iter().filter(|_| is_verbose) {
+            for one in crate::checks::untested_faults(summary) {
                 writeln!(out, "    {OPEN}inconclusive for {one}{OPEN:#}")?;
             }
         } else if summary.faults_had_no_effect {
@@ -220,7 +216,7 @@ pub fn title(scenario: &str, platform: PlatformKind) -> String {
 pub fn log(log: &Log) -> String {
     let mut text = String::new();
     for line in &log.lines {
-        text += &format!("{} {} | {}\n", clock(line.at_us), line.host, printable(&line.text));
+        text += &format!("{} {} | {}\n", column(line.at_us), line.host, printable(&line.text));
     }
     if log.dropped > 0 {
         text += &format!("{} more lines were dropped\n", log.dropped);
@@ -230,15 +226,19 @@ pub fn log(log: &Log) -> String {
 
 fn verdict_line(record: &RunRecord) -> String {
     let (verdict, scenario) = (record.summary.verdict, &record.summary.scenario);
-    let (style, separator) = match verdict {
-        Verdict::Passed => (GOOD.bold(), ", and "),
-        Verdict::Failed => (BAD, ": "),
-        Verdict::Inconclusive => (OPEN.bold(), ": "),
-    };
-    let detail = headline::detail(record).map(|detail| format!("{separator}{detail}"));
+    let (style, detail) =
+        (verdict_style(verdict), headline::detail(record).map(|it| format!(": {it}")));
     let stubs = headline::replaced_containers(record);
     let (detail, scope) = (detail.unwrap_or_default(), record.summary.verdict_suffix());
     format!("{style}{}{style:#}: {scenario}{stubs}{detail}{scope}", verdict.as_str())
+}
+
+fn verdict_style(verdict: Verdict) -> Style {
+    match verdict {
+        Verdict::Passed => GOOD.bold(),
+        Verdict::Failed => BAD,
+        Verdict::Inconclusive => OPEN.bold(),
+    }
 }
 
 fn mark(passed: Option<bool>) -> (Style, &'static str) {

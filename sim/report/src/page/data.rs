@@ -1,6 +1,6 @@
 //! The chart data as JSON, and the compressed logs, headers and bodies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use base64::Engine;
@@ -33,6 +33,9 @@ pub(super) struct PageContent<'a> {
     names: Vec<String>,
     ok: Vec<Point>,
     failed: Vec<Point>,
+    /// The indices of the writes that were lost, duplicated or left unfinished, and their label.
+    anomalous: Vec<usize>,
+    anomaly: String,
     /// Details of the requests that the page highlights, by request index.
     details: BTreeMap<usize, Details>,
     phases: Vec<Span<'a>>,
@@ -98,7 +101,12 @@ impl<'a> PageContent<'a> {
         let mut names = Names::default();
         let (mut ok, mut failed) = (Vec::new(), Vec::new());
         let detailed = notable.iter().map(|one| one.index).chain(record.exchanges.keys().copied());
-        for index in selection::points(&record.requests, &Vec::from_iter(detailed), points_max) {
+        let anomalies = record.summary.invariants.iter().flat_map(|check| &check.anomalies);
+        let anomalies = anomalies.filter(|it| !it.writes.is_empty());
+        let anomalous = Vec::from_iter(anomalies.clone().flat_map(|it| it.writes.iter().copied()));
+        let classes = BTreeSet::from_iter(anomalies.map(|it| it.class.as_str()));
+        let kept = Vec::from_iter(detailed.chain(anomalous.iter().copied()));
+        for index in selection::points(&record.requests, &kept, points_max) {
             let request = &record.requests[index];
             let points = if request.is_ok() { &mut ok } else { &mut failed };
             points.push(names.point(index, request));
@@ -132,6 +140,8 @@ impl<'a> PageContent<'a> {
             names: names.list,
             ok,
             failed,
+            anomalous,
+            anomaly: format!("acknowledged, but {}", Vec::from_iter(classes).join(" or ")),
             details: details.collect(),
             phases: phases.collect(),
             faults: faults.collect(),

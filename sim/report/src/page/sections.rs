@@ -10,6 +10,8 @@ use squall_record::{
 use super::selection::NotableRequest;
 use crate::checks::{self, CheckRow};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
+use crate::experiments;
+use crate::explanation::Explanation;
 use crate::time::{clock, millis, span};
 use crate::{activity, containers, headline, operation, outages, reasons};
 
@@ -23,7 +25,7 @@ const EXPANDED_MAX: usize = 6;
 /// Maximum number of checks listed next to the verdict.
 const NOT_PASSED_MAX: usize = 5;
 
-/// Writes the header: verdict, impact, description, run metadata, key metrics and replay command.
+/// Writes the header: the verdict, the explanation of each failure, and the replay command.
 /// `name` is set on pages with several runs.
 pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>) -> io::Result<()> {
     let summary = &record.summary;
@@ -38,24 +40,35 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
         None => writeln!(out, "<p class=\"brand\">Squall</p>\n<h1>{scenario}</h1>")?,
     }
     headline(out, record)?;
-    write_not_passed(out, summary)?;
+    let explanations = Explanation::all(record);
+    for Explanation { title, lines, .. } in &explanations {
+        let (title, lines) = (HtmlEscaped(title), lines.join("\n"));
+        let lines = HtmlEscaped(&lines);
+        writeln!(
+            out,
+            "<div class=\"finding\">\n<h2>{title}</h2>\n<pre tabindex=\"0\">{lines}</pre>\n</div>"
+        )?;
+    }
+    if explanations.is_empty() {
+        write_not_passed(out, summary)?;
+    }
+    if let Some(replay) = crate::replay::command(record) {
+        command(out, "Replay this run", &replay)?;
+    }
+    if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
+        writeln!(out, "<p class=\"open\">Warning: {}.</p>", HtmlEscaped(&warning))?;
+    }
+    writeln!(out, "</header>")
+}
+
+/// Writes the description, the origin and the totals of the run.
+pub(super) fn write_run_info(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let summary = &record.summary;
+    writeln!(out, "<section>\n<h2>Run</h2>")?;
     if let Some(description) = &record.origin.description {
         writeln!(out, "<p class=\"about\">{}</p>", HtmlWithCode(description))?;
     }
     writeln!(out, "<p class=\"run-info\">{}</p>", HtmlEscaped(&describe_run(record)))?;
-    let groups = containers::implementation_groups(&record.origin.containers);
-    if !groups.is_empty() {
-        writeln!(out, "<ul class=\"run-info\">")?;
-        for (names, implementation) in groups {
-            writeln!(
-                out,
-                "<li><b>{}:</b> {}</li>",
-                HtmlEscaped(&names),
-                HtmlEscaped(&implementation)
-            )?;
-        }
-        writeln!(out, "</ul>")?;
-    }
     let requests = record.counted_requests();
     let mut metrics = match requests.clone().map(|one| one.latency_us).max() {
         Some(max_us) => vec![
@@ -74,16 +87,45 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
         writeln!(out, "<div><dt>{what}</dt><dd>{value}</dd></div>")?;
     }
     writeln!(out, "</dl>")?;
-    if let Some(replay) = crate::replay::command(record) {
-        command(out, "Replay this run", &replay)?;
-    }
-    if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
-        writeln!(out, "<p class=\"open\">Warning: {}.</p>", HtmlEscaped(&warning))?;
-    }
-    writeln!(out, "</header>")
+    writeln!(out, "</section>")
 }
 
-/// Writes the verdict with its reason or, for a run that passed, the client impact.
+/// Writes the result of each experiment.
+pub(super) fn write_experiments(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    if summary.experiments.is_empty() {
+        return Ok(());
+    }
+    section(out, "Experiments", &["result", "experiment", "effect"])?;
+    for one in &summary.experiments {
+        let (label, passed) = experiments::label(one);
+        let (class, name, detail) =
+            (mark(passed).0, HtmlEscaped(&one.name), experiments::detail(one));
+        writeln!(
+            out,
+            "<tr><td class=\"text {class}\">{label}</td><td class=\"text\">{name}</td><td class=\"text\">{}</td></tr>",
+            HtmlEscaped(&detail)
+        )?;
+    }
+    end_section(out)
+}
+
+/// Writes sections that are hidden until the reader expands them, unless there are none.
+pub(super) fn collapsed(
+    out: &mut impl Write,
+    title: &str,
+    write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut content = Vec::new();
+    write(&mut content)?;
+    if content.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "<details class=\"group\">\n<summary>{title}</summary>")?;
+    out.write_all(&content)?;
+    writeln!(out, "</details>")
+}
+
+/// Writes the verdict with its reason.
 pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let verdict = record.summary.verdict.as_str();
     let mark = match record.summary.verdict {
@@ -97,8 +139,7 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
         write!(out, "<span class=\"open\">{}</span>", HtmlEscaped(&replaced))?;
     }
     if let Some(detail) = headline::detail(record) {
-        let and = if record.summary.verdict == Verdict::Passed { "and " } else { "" };
-        write!(out, " <span class=\"impact\">{and}{}</span>", HtmlEscaped(&detail))?;
+        write!(out, " <span class=\"impact\">{}</span>", HtmlEscaped(&detail))?;
     }
     let scope = record.summary.verdict_suffix();
     if !scope.is_empty() {
@@ -344,9 +385,10 @@ pub(super) fn write_events(
             Cause::Note => "",
         };
         let at = clock(one.at_us);
+        let at_s = one.at_us as f64 / 1e6;
         writeln!(
             out,
-            "<tr><td><a href=\"{link_prefix}t={at}\">{at}</a></td><th scope=\"row\">{}</th>\
+            "<tr><td><a href=\"{link_prefix}t={at_s}\">{at}</a></td><th scope=\"row\">{}</th>\
              <td class=\"text {class}\">{}</td></tr>",
             HtmlEscaped(one.host.as_str()),
             HtmlEscaped(&one.event.to_string())

@@ -76,7 +76,8 @@ impl<'a> ServedCounts<'a> {
         let mut servers: Vec<Server<'_>> =
             names.iter().map(|name| Server { name, counts: vec![0; columns] }).collect();
         let mut failed = vec![0; columns];
-        for request in &record.requests {
+        // The chart ends with the last phase, and omits the quiet period.
+        for request in record.requests.iter().filter(|it| it.sent_us / 1000 <= to_ms) {
             let column = request.sent_us.saturating_sub(from_ms * 1000) / (step_ms * 1000);
             let column = (column as usize).min(columns - 1);
             if !request.is_ok() {

@@ -10,7 +10,6 @@ use crate::escape::HtmlEscaped;
 use crate::evidence::{self, LINE_CHARS_MAX, LINES_MAX};
 use crate::history::draw::svg;
 use crate::history::draw::violation::{self, OPERATIONS_MAX};
-use crate::time::clock;
 use crate::{dump, operation, request_trace, values};
 use squall_record::untrusted::{one_line, printable};
 
@@ -65,7 +64,7 @@ fn write_example(out: &mut impl Write, property: &Property, link_prefix: &str) -
     if let Some(example) = &property.example {
         let bytes = example.container.as_str().bytes();
         let container: String = bytes.map(percent_encode).collect();
-        let at = clock(example.at_us);
+        let at = example.at_us as f64 / 1e6;
         write!(out, " · <a href=\"{link_prefix}t={at}&amp;log={container}\">open the log</a>")?;
     }
     writeln!(out, "</p>")?;

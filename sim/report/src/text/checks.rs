@@ -13,14 +13,8 @@ const ROWS_MAX: usize = 8;
 /// Maximum number of passed properties that get their own rows in a report that is not verbose.
 const PASSED_PROPERTIES_MAX: usize = 3;
 
-/// Lines of details for the first checks of a report that is not verbose. Later checks have none.
-const DETAIL_LINES: [usize; 4] = [10, 4, 4, 2];
-
-/// Maximum length of a line of evidence in a report that is not verbose.
-const EVIDENCE_CHARS_MAX: usize = 200;
-
-/// Maximum length of the name of a property or a fault that is aligned with those in other rows.
-pub(super) const ALIGNED_NAME_MAX: usize = 48;
+/// Maximum length of the name of a property that is aligned with those in other rows.
+const ALIGNED_NAME_MAX: usize = 48;
 
 /// Maximum length of the list of names in a row that summarizes several checks.
 const NAMES_MAX: usize = 50;
@@ -46,7 +40,7 @@ pub(super) fn table(
     let marks = rows.iter().map(|row| mark(row.passed).1.len());
     let mark_width = marks.chain(summary.unmet.first().map(|_| UNMET.len())).max().unwrap_or(0);
     let mut table = TextTable::new();
-    for (index, row) in rows.iter().enumerate() {
+    for row in &rows {
         let (style, mark) = mark(row.passed);
         let mark = format!("{style}{mark:mark_width$}{style:#}");
         let style = if row.passed == Some(true) { QUIET } else { PLAIN };
@@ -57,13 +51,10 @@ pub(super) fn table(
         } else {
             table.row(PLAIN, [&mark, &row.name, &detail]);
         }
-        let lines_max =
-            if is_verbose { Some(&evidence::LINES_MAX) } else { DETAIL_LINES.get(index) };
         let lines = record
             .zip(row.check)
-            .map(|(record, one)| evidence::lines(record, one, *lines_max.unwrap_or(&0)));
+            .map(|(record, one)| evidence::lines(record, one, evidence::LINES_MAX));
         for line in lines.unwrap_or_default() {
-            let line = if is_verbose { line } else { one_line(&line, EVIDENCE_CHARS_MAX) };
             table.line(format!("{:mark_width$}     {line}", ""));
         }
     }
@@ -96,6 +87,15 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
         rows.extend(properties.into_iter().chain(defaults).map(Row::from_check));
         return (rows, 0);
     }
+    for row in &mut rows {
+        let Some(check) = row.check else { continue };
+        if !check.anomalies.is_empty() {
+            row.detail = check.statement();
+        }
+        if check.name == "set" && check.property.is_none() {
+            "no write is lost or duplicated".clone_into(&mut row.name);
+        }
+    }
     let not_passed = rows.partition_point(|row| row.passed != Some(true));
     if rows.len() > ROWS_MAX {
         let passed: Vec<String> = rows.drain(not_passed..).map(|row| row.name).collect();
@@ -119,7 +119,8 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
         count => rows.push(Row::passed(&format!("{count} expectations"), join_names(met.iter()))),
     }
     if !defaults.is_empty() {
-        rows.push(Row::passed("default properties", names(&defaults)));
+        let names = Vec::from_iter(defaults.iter().map(|one| one.name.as_str()));
+        rows.push(Row::passed("default properties", one_line(&names.join(", "), LINE_CHARS_MAX)));
     }
     (rows, not_passed.saturating_sub(ROWS_MAX))
 }

@@ -1,8 +1,8 @@
 // Adds charts to the page, and opens the viewer in viewer.js. Strings from logs and files are
 // untrusted, so they are inserted as text nodes, never as markup.
 //
-// The URL fragment holds the current view so that it can be shared: `#t=00:27&log=db`,
-// `#request=812`, or `#run-2&t=00:27` on a page with several runs.
+// The URL fragment holds the current view so that it can be shared: `#t=27&log=db`,
+// `#request=812`, or `#run-2&t=27` on a page with several runs.
 'use strict';
 
 const root = document.documentElement;
@@ -17,11 +17,8 @@ const make = (tag, attributes, ...children) => {
   return element;
 };
 const ms = (us) => us / 1000;
-const two = (number) => String(number).padStart(2, '0');
-const clock = (time, digits = 3) => {
-  const seconds = (time / 1000 % 60).toFixed(digits);
-  return `${two(Math.floor(time / 60000))}:${seconds.padStart(digits ? digits + 3 : 2, '0')}`;
-};
+const seconds = (time, digits = 3) => (time / 1000).toFixed(digits);
+const clock = (time, digits) => `${seconds(time, digits)} s`;
 const span = (time) => time < 1000 ? `${Number(time.toFixed(1))} ms` : `${Number((time / 1000).toFixed(2))} s`;
 const faultName = (fault) => `${fault.targets.join(', ')}: ${fault.what}`;
 const tip = (title, lines) =>
@@ -203,14 +200,16 @@ class Charts {
     const {data} = run;
     // Notable requests are circled and rendered on top.
     const notable = [...data.ok, ...data.failed].filter((point) => point[0] in data.details);
+    const anomalous = new Set(data.anomalous);
     const kinds = [
-      {name: 'ok', list: data.ok, colour: 'point', size: 5, opacity: 0.55},
+      {name: 'ok', list: data.ok.filter((point) => !anomalous.has(point[0])), colour: 'point', size: 5, opacity: 0.55},
       {name: 'failed', list: data.failed, colour: 'bad', size: 9, symbol: CROSS},
+      {name: data.anomaly, list: data.ok.filter((point) => anomalous.has(point[0])), colour: 'bad', size: 11, symbol: 'diamond'},
       {name: 'notable', list: notable, size: 15, border: 'ink'},
     ].filter(({list}) => list.length);
     const keys = kinds.map(({name}) => ({
       'ok': key('var(--point)', name, 'dot'), 'failed': cross(name), 'notable': key('none', name, 'ring'),
-    })[name]);
+    })[name] ?? key('var(--bad)', name, 'diamond'));
     this.panel(run, 'latency', `Latency of each ${data.noun}`, [...keys, hint(`click a point to see its ${data.noun}`)], {
       y: {type: 'log', min: this.least, max: this.most, axisLabel: {formatter: span}},
       series: (colour) => kinds.map(({name, list, symbol, size, opacity, border, ...kind}, at) => ({
@@ -303,11 +302,11 @@ class Charts {
         }},
       }],
       click: ({dataIndex}, time) =>
-        goTo(run, {t: clock(time - this.runs[0].first + run.first), log: states[dataIndex].lane}),
+        goTo(run, {t: seconds(time - this.runs[0].first + run.first), log: states[dataIndex].lane}),
     });
     plot.append(...data.lanes.map(({name}) => {
       const button = make('button', {type: 'button'}, name);
-      button.addEventListener('click', () => goTo(run, {t: clock(this.moment ?? run.first), log: name}));
+      button.addEventListener('click', () => goTo(run, {t: seconds(this.moment ?? run.first), log: name}));
       return make('div', {class: 'lane'}, button);
     }));
   }
@@ -437,8 +436,8 @@ async function show() {
   for (const one of [overview, ...runs.map(({article}) => article)]) if (one) one.hidden = one !== page;
   const box = page.querySelector('.charts');
   if (box && !rendered.has(page)) rendered.set(page, new Charts(box, run ? [run] : runs));
-  const seconds = params.get('t')?.split(':').reduce((sum, part) => 60 * sum + Number(part), 0);
-  const time = Number.isFinite(seconds) ? 1000 * seconds : null;
+  const at = parseFloat(params.get('t'));
+  const time = Number.isFinite(at) ? 1000 * at : null;
   if (run) rendered.get(page).lookAt(time);
   if (run && (params.has('log') || params.has('request'))) {
     run.viewer = await (run.loading ??= Viewer.load(run));
@@ -452,7 +451,7 @@ async function show() {
 }
 
 const browseRequests = (run) => goTo(run, {request: ''});
-const browseLogs = (run) => goTo(run, {t: clock(rendered.get(run.article).moment ?? run.first), log: ''});
+const browseLogs = (run) => goTo(run, {t: seconds(rendered.get(run.article).moment ?? run.first), log: ''});
 
 for (const run of runs) {
   const {ok, failed, noun} = run.data;

@@ -272,7 +272,7 @@ class Viewer {
     this.title = make('h2', {id: 'dialog-title'});
     this.detail = make('div', {class: 'detail'});
     this.logs.container.addEventListener('input', () => {
-      if (this.isLog) goTo(run, {t: clock(this.logs.markers[0][0]), log: this.logs.container.value}, {replace: true});
+      if (this.isLog) goTo(run, {t: seconds(this.logs.markers[0][0]), log: this.logs.container.value}, {replace: true});
     });
   }
 

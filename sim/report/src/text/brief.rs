@@ -1,0 +1,226 @@
+//! The default report: the result of each check or experiment, one explanation per distinct failure,
+//! what limits the result, and the verdict.
+//!
+//! Each part has its own method, so that a command can print results before it traces their causes.
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+use std::time::Duration;
+
+use squall_record::untrusted::{list_names, one_line, printable};
+use squall_record::{Access, Experiment, RunRecord, Summary, Verdict};
+
+use super::{BAD, OPEN, STRONG, TextReport, mark, title, verdict_style};
+use crate::explanation::Explanation;
+use crate::{checks, dump, experiments, headline, replay};
+
+/// Names up to this length are aligned.
+const NAME_WIDTH_MAX: usize = 44;
+
+/// Maximum number of lines of notes, unless they are the only evidence of a run that did not pass.
+const NOTE_LINES_MAX: usize = 2;
+const EVIDENCE_LINES_MAX: usize = 12;
+
+const FRAMES_MAX: usize = 8;
+const NAMES_MAX: usize = 5;
+
+impl<W: Write> TextReport<W> {
+    /// Writes the title, and the result of each experiment or else of each check.
+    pub fn results(&mut self, record: &RunRecord) -> io::Result<()> {
+        let summary = &record.summary;
+        let title = printable(&title(&summary.scenario, summary.platform));
+        writeln!(self.out, "{STRONG}{title}{STRONG:#}, seed {}", summary.seed)?;
+        if !summary.experiments.is_empty() || checks::all_checks(summary).next().is_some() {
+            writeln!(self.out)?;
+        }
+        let names = Vec::from_iter(summary.experiments.iter().map(|it| it.name.clone()));
+        summary.experiments.iter().try_for_each(|it| self.experiment(it, &names, false))?;
+        let is_explained = summary.verdict == Verdict::Passed
+            || summary.experiments.iter().any(|it| it.verdict != Verdict::Passed);
+        if names.is_empty() || !is_explained { self.checks(summary) } else { Ok(()) }
+    }
+
+    /// Writes what follows [`Self::results`]. `why` is the command that explains the failure further.
+    pub fn conclusion(&mut self, record: &RunRecord, why: Option<&str>) -> io::Result<()> {
+        let (summary, explanations) = (&record.summary, Explanation::all(record));
+        explanations.iter().try_for_each(|it| self.explanation(it))?;
+        if summary.verdict != Verdict::Passed {
+            if explanations.iter().all(|it| it.is_generic) {
+                self.other_evidence(record)?;
+            } else {
+                self.note_lines(summary, NOTE_LINES_MAX)?;
+            }
+            replay::command(record).map_or(Ok(()), |it| self.note("replay", &it))?;
+            why.map_or(Ok(()), |it| self.note("why", it))?;
+        }
+        let all = Vec::from_iter(checks::all_checks(summary));
+        let count = match summary.verdict {
+            Verdict::Failed => all.iter().filter(|it| it.passed == Some(false)).count(),
+            _ => 0,
+        };
+        let detail = match count {
+            0 => String::new(),
+            count => format!(", {count} of {}", plural(all.len(), "check")),
+        };
+        self.verdict(record, &format!("{}{detail}", printable(&summary.scenario)))
+    }
+
+    /// Writes the first lines of a run of experiments: the system, and the first paragraph of the description.
+    pub fn experiments_head(
+        &mut self,
+        name: &str,
+        containers: usize,
+        description: Option<&str>,
+    ) -> io::Result<()> {
+        let mut lines = description
+            .unwrap_or_default()
+            .lines()
+            .take_while(|line| !line.is_empty())
+            .map(printable);
+        let (name, first) = (printable(name), lines.next().unwrap_or_default());
+        let head =
+            format!("{STRONG}{name}{STRONG:#}: {}. {first}", plural(containers, "container"));
+        self.out.write_paragraph(head.trim_end())?;
+        lines.try_for_each(|line| self.out.write_paragraph(&format!("{OPEN}{line}{OPEN:#}")))?;
+        writeln!(self.out)?;
+        self.out.flush()
+    }
+
+    /// Writes the result of one of the experiments with these `names`.
+    pub fn experiment(
+        &mut self,
+        experiment: &Experiment,
+        names: &[String],
+        has_known_cause: bool,
+    ) -> io::Result<()> {
+        let widths = names.iter().map(|name| name.chars().count());
+        let width = widths.filter(|width| *width <= NAME_WIDTH_MAX).max().unwrap_or(0);
+        let (label, passed) = experiments::label(experiment);
+        let (style, name) = (mark(passed).0, one_line(&experiment.name, usize::MAX));
+        let detail =
+            experiments::detail(experiment) + if has_known_cause { " (same cause)" } else { "" };
+        let line = format!("  {style}{label:4}{style:#}  {name:width$}   {detail}");
+        writeln!(self.out, "{}", line.trim_end())?;
+        self.out.flush()
+    }
+
+    /// Writes what follows the results of `planned` experiments. `findings` are failed runs with distinct
+    /// causes, and `combined` has the results of all experiments.
+    pub fn experiments_conclusion(
+        &mut self,
+        combined: &RunRecord,
+        findings: &[RunRecord],
+        planned: usize,
+        elapsed: Duration,
+    ) -> io::Result<()> {
+        let summary = &combined.summary;
+        for record in findings {
+            let explanation = Explanation::first(record);
+            self.explanation(&explanation)?;
+            if explanation.lines.is_empty() || explanation.is_generic {
+                self.note_lines(&record.summary, EVIDENCE_LINES_MAX)?;
+            }
+            record
+                .origin
+                .replay
+                .iter()
+                .try_for_each(|it| self.note("replay", &it.command("run")))?;
+        }
+        if summary.verdict == Verdict::Inconclusive {
+            self.other_evidence(combined)?;
+        }
+        let ran = summary.experiments.len();
+        let mut detail = match findings.len() {
+            0 => String::new(),
+            count => format!("{} in ", plural(count, "finding")),
+        };
+        detail += &if ran < planned { format!("{ran} of ") } else { String::new() };
+        self.verdict(
+            combined,
+            &format!("{detail}{}, {} s", plural(planned, "experiment"), elapsed.as_secs()),
+        )
+    }
+
+    fn explanation(&mut self, Explanation { title, lines, .. }: &Explanation) -> io::Result<()> {
+        writeln!(self.out, "\n{BAD}{title}{BAD:#}")?;
+        lines.iter().try_for_each(|line| writeln!(self.out, "  {line}"))
+    }
+
+    /// Writes the notes and the first stacks of a run that has no explanation.
+    fn other_evidence(&mut self, record: &RunRecord) -> io::Result<()> {
+        let summary = &record.summary;
+        if !summary.unsupported.is_empty() || !summary.notes.is_empty() || !record.stacks.is_empty()
+        {
+            writeln!(self.out)?;
+        }
+        self.note_lines(summary, EVIDENCE_LINES_MAX)?;
+        let stack =
+            record.stacks.first().map(|it| dump::stack_lines(it, FRAMES_MAX)).unwrap_or_default();
+        stack
+            .iter()
+            .take(2 * EVIDENCE_LINES_MAX)
+            .try_for_each(|line| writeln!(self.out, "  {line}"))
+    }
+
+    fn note_lines(&mut self, summary: &Summary, lines_max: usize) -> io::Result<()> {
+        let lines = Vec::from_iter(
+            summary.unsupported.iter().chain(&summary.notes).flat_map(|it| it.lines()),
+        );
+        for (index, line) in lines.iter().take(lines_max).enumerate() {
+            let more = if index + 1 == lines_max && lines.len() > lines_max {
+                " (more with `--verbose`)"
+            } else {
+                ""
+            };
+            writeln!(self.out, "  {OPEN}{}{more}{OPEN:#}", printable(line))?;
+        }
+        Ok(())
+    }
+
+    /// Writes what limits the result, and then the verdict with the substitutes.
+    fn verdict(&mut self, record: &RunRecord, detail: &str) -> io::Result<()> {
+        let summary = &record.summary;
+        writeln!(self.out)?;
+        self.nondeterminism(&summary.nondeterminism)?;
+        if summary.verdict == Verdict::Passed {
+            self.note_lines(summary, NOTE_LINES_MAX)?;
+        }
+        let exits = summary.exits.iter().filter(|_| summary.verdict != Verdict::Failed);
+        for line in exits.chain(&summary.computation_notes).chain(&untested(summary)) {
+            writeln!(self.out, "  {OPEN}{}{OPEN:#}", printable(line))?;
+        }
+        let (style, verdict) = (verdict_style(summary.verdict), summary.verdict.as_str());
+        let substitutes = headline::replaced_containers(record);
+        writeln!(self.out, "{style}{verdict}{style:#}: {detail}{substitutes}")?;
+        self.out.flush()
+    }
+}
+
+/// Describes what a run that did not fail has left untested.
+fn untested(summary: &Summary) -> Option<String> {
+    let scope = &summary.scope;
+    let list = |what: &str, names: &BTreeSet<String>| {
+        (!names.is_empty())
+            .then(|| format!("{what} {}", list_names(names.iter().cloned(), NAMES_MAX)))
+    };
+    let faults = match checks::describe_untested(summary) {
+        // Each experiment has its own line.
+        _ if !summary.experiments.is_empty() => None,
+        faults if faults.is_empty() => {
+            summary.faults_had_no_effect.then(|| "no fault had an effect".to_owned())
+        }
+        faults => Some(format!("faults without effect: {faults}")),
+    };
+    let parts = [
+        (scope.access == Some(Access::ReadsOnly)).then(|| "no write was sent".to_owned()),
+        list("no traffic reached", &scope.no_traffic),
+        faults,
+        list("not simulated:", &scope.unsimulated),
+    ];
+    let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
+    (!text.is_empty() && summary.verdict != Verdict::Failed).then(|| format!("limits: {text}"))
+}
+
+fn plural(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
