@@ -42,7 +42,8 @@ Examples:
   squall outages                                     list reproductions of real outages
   squall run scenarios/postgres-compose/steady.yaml
   squall run .                                       test a project with its default scenario
-  squall init                                        save that scenario for editing
+  squall run . --experiment 'kill db'                run one of its experiments
+  squall init                                        save the default scenario for editing
   squall run . --request 'curl -d a=1 localhost/x'   find lost writes from an example request
   squall run FILE --verbose                          print the details of each phase
   squall run FILE --seed 7 --format json             print the result as JSON
@@ -282,6 +283,9 @@ pub(crate) struct RunArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub(crate) format: Format,
+    /// Number of parallel runs of experiments, which does not affect the result [default: the number of cores]
+    #[arg(long, value_name = "N")]
+    pub(crate) jobs: Option<std::num::NonZeroUsize>,
     /// Repeat the run in a second process and report the first event that differs
     #[arg(long)]
     pub(crate) check_determinism: bool,

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use squall_host::Diagnostics;
-use squall_record::{Invocation, Selection, option_words};
+use squall_record::{Invocation, Replay, Selection, option_words};
 use squall_scenario::ProgramRegistry;
 use squall_scenario::file::relocate;
 use squall_testbed::{Frontend, OpenError, PlannedRun, Project, Testbed};
@@ -63,6 +63,11 @@ impl Context {
 
     /// Returns the command that runs the file `to`, whose scenario is from the file `from`.
     pub(crate) fn saved_scenario_command(&self, from: &Path, to: &Path) -> String {
+        self.saved_scenario_replay(from, to).command("run")
+    }
+
+    /// Like [`Self::saved_scenario_command`], for any subcommand.
+    pub(crate) fn saved_scenario_replay(&self, from: &Path, to: &Path) -> Replay {
         let mut replay = self.invocation.replay(to, &Selection::default(), None);
         if let Some(root) = relocate::required_permission(from, to) {
             replay
@@ -70,7 +75,7 @@ impl Context {
                 .grants
                 .extend(option_words("--allow-path", &root.display().to_string()));
         }
-        replay.command("run")
+        replay
     }
 
     /// Returns a function that prints why `file` cannot be opened.

@@ -40,7 +40,7 @@ use moment::Moment;
 pub(crate) struct InspectArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
-    /// The virtual time: `25s`, `00:25.5`, `failure` or `failure-2s` [default: `failure`; for a
+    /// The virtual time: `25.5s`, `failure` or `failure-2s` [default: `failure`; for a
     /// shell, the start of the first phase]
     #[arg(long, value_name = "TIME", requires = "timed")]
     at: Option<Moment>,

@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
+use std::thread::{self, JoinHandle};
 
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
@@ -66,6 +67,29 @@ impl Drop for InterruptSignal {
 impl AsFd for InterruptSignal {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
+    }
+}
+
+/// While it exists, a termination signal calls a function on a separate thread, and then ends the
+/// process. A simulation cannot be cancelled, and the kernel removes its guests and their files.
+pub(crate) struct OnSignal {
+    signal: Arc<InterruptSignal>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl OnSignal {
+    pub(crate) fn new(finish: impl FnOnce() + Send + 'static) -> io::Result<Self> {
+        let signal = Arc::new(InterruptSignal::new()?);
+        let waiting = signal.clone();
+        let thread = thread::Builder::new().spawn(move || waiting.wait(finish))?;
+        Ok(Self { signal, thread: Some(thread) })
+    }
+}
+
+impl Drop for OnSignal {
+    fn drop(&mut self) {
+        self.signal.release();
+        drop(self.thread.take().map(JoinHandle::join));
     }
 }
 

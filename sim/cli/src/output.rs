@@ -16,7 +16,7 @@ const WIDTH_MAX: usize = 120;
 /// The options that select how much of a run is printed.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct OutputArgs {
-    /// Also print each phase, and all assumptions, notes and ignored settings
+    /// Also print each container, phase and fault, and all assumptions, notes and ignored settings
     #[arg(short, long)]
     verbose: bool,
     /// Print only the verdict line

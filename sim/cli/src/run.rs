@@ -1,5 +1,6 @@
 //! `squall run`: runs a scenario and prints its report.
 
+mod experiments;
 mod live;
 mod log_filter;
 mod partial_log;
@@ -8,11 +9,12 @@ pub(crate) mod status;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use squall_record::untrusted::printable;
 use squall_record::{PlatformKind, Replay, RunRecord, Selection, Signature, Verdict, option_words};
 use squall_report::failure::FailureExplanation;
-use squall_report::text::{self, TextReport, Verbosity};
+use squall_report::text::{self, Verbosity};
 use squall_report::{json, page, request_trace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_testbed::fingerprint::Fingerprint;
@@ -26,8 +28,8 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
     setup_error,
 };
+use crate::interrupt::OnSignal;
 use crate::options::Format;
-use crate::text_stdout::TextStdout;
 use crate::{determinism, docker, files, kubernetes, origin, replay};
 use live::{Header, LiveReport};
 use log_filter::LogFilter;
@@ -36,7 +38,7 @@ use status::StatusLine;
 
 /// Runs `squall run`.
 pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
-    let (file, output) = (&args.run.file.path, args.output);
+    let (file, output, started) = (&args.run.file.path, args.output, Instant::now());
     if let Some(note) = &args.run.file.note {
         output.print_note(note);
     }
@@ -93,13 +95,26 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
             "note: no service publishes a port for HTTP, so only the containers' exits are checked; \
              run your tests with `--test 'SERVICE: COMMAND'`",
         );
-    } else if is_generated && args.run.selection.test.is_none() {
-        let init = init_command(args, context);
-        output.print_note(format_args!(
-            "note: this is a generated scenario; to edit it, run `{init}`"
-        ));
     }
     let fingerprint = replay::check_fingerprint(args, plan);
+    print_hint(args, testbed.request_hint());
+    let selection = &args.run.selection;
+    let needs_one_run = args.on != PlatformKind::Simulation
+        || args.check_determinism
+        || args.trace.is_some()
+        || args.expect_trace.is_some()
+        || args.run.expected.is_some()
+        || !selection.experiments.is_empty()
+        || selection.branch.is_some()
+        || selection.shift_steps
+        || plan.scenario.finding.is_some();
+    if plan.scenario.experiments().len() > 1 && !needs_one_run {
+        args.logs
+            .iter()
+            .try_for_each(|names| LogFilter::new(names, plan).map(drop))
+            .map_err(reject_input)?;
+        return experiments::run(args, context, &testbed, &fingerprint, started);
+    }
     let replay = args.run.replay(&context.invocation, Some(seed));
     let run =
         |trace, wait: &mut dyn FnMut()| run_once(args, &run, &replay, trace, &fingerprint, wait);
@@ -125,7 +140,6 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
             ));
         }
     }
-    print_hint(args, testbed.request_hint());
     Ok(summary.verdict.into())
 }
 
@@ -145,15 +159,14 @@ fn run_twice(
     checked.map(|()| exit)
 }
 
-/// Shows the option that adds writes, on one line.
+/// Shows the options that add writes.
 fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let is_shown =
         args.on == PlatformKind::Simulation && args.output.verbosity() != Verbosity::Quiet;
     let Some(RequestHint { origin, test_service }) = hint.filter(|_| is_shown) else { return };
-    let tests = test_service.map(|name| format!(" or --request '{name}: COMMAND'"));
+    let tests = test_service.unwrap_or("SERVICE".to_owned());
     print_stderr(format_args!(
-        "help: to find lost writes, add --request 'curl -d BODY {origin}/PATH'{}",
-        tests.unwrap_or_default()
+        "help: test writes with --request 'curl -d BODY {origin}/PATH' or --test '{tests}: CMD' and `$SQUALL step`"
     ));
 }
 
@@ -208,6 +221,8 @@ fn print_discovery_run(
     if args.run.selection.requests.is_empty() {
         let init = init_command(args, context);
         help += &format!(", and `{init}` writes a scenario in which you can set the requests");
+    } else {
+        help += ", and `--test 'SERVICE: SCRIPT'` runs your own checks, with faults from `$SQUALL step`";
     }
     args.output.print_note(help);
     before_writing();
@@ -265,7 +280,8 @@ fn run_once(
     let print_partial_log = || partial_log.iter().for_each(|log| log.print());
     // Real platforms handle signals themselves, because they must remove their resources.
     let on_signal = partial_log.as_ref().filter(|_| is_simulated);
-    let on_signal = on_signal.map(PartialLog::print_on_signal).transpose().map_err(setup_error)?;
+    let on_signal = on_signal.cloned().map(|log| OnSignal::new(move || log.print()));
+    let on_signal = on_signal.transpose().map_err(setup_error)?;
     let finish_status = || status.iter().for_each(|status| status.finish());
     let report_error = |error: RunError| {
         finish_status();
@@ -303,11 +319,25 @@ fn run_once(
     }
     record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(origin::build_info());
+    let mut text = args.output.report();
+    let is_brief = verbosity == Some(Verbosity::Normal);
+    let results = if is_brief { text.results(&record) } else { Ok(()) };
     let is_shown = verbosity != Some(Verbosity::Quiet) || records_exchanges;
     if is_simulated && is_shown && record.anomalous_writes().next().is_some() {
-        let text = "replaying the run to trace lost and duplicated values";
-        let status = status.is_some().then(|| StatusLine::with_text(text));
+        let status = status
+            .is_some()
+            .then(|| StatusLine::with_text("replaying the run to trace the values"));
+        let (untraced, output, format) = (record.clone(), args.output, args.format);
+        let on_signal = OnSignal::new(move || {
+            // The process is about to end, so an error cannot be reported.
+            drop(match format {
+                Format::Json => json::write(&mut io::stdout().lock(), &untraced),
+                Format::Text if is_brief => output.report().conclusion(&untraced, None),
+                Format::Text => output.report().record(&untraced),
+            });
+        });
         origin::add_value_traces(run, &mut record);
+        drop(on_signal);
         status.iter().for_each(StatusLine::finish);
     }
     let failure = Signature::all(&record.summary).into_iter().next();
@@ -318,21 +348,18 @@ fn run_once(
         }
     };
     let why_options = why_options.filter(|_| is_simulated && verbosity != Some(Verbosity::Quiet));
-    let suggest_why = |text: &mut TextReport<TextStdout>| match &why_options {
-        Some(options) => text.note("why", &(replay.command("why") + options)),
-        None => Ok(()),
-    };
+    let why = why_options.map(|options| replay.command("why") + &options);
     let printed = check_stdout(match (args.format, &live) {
         (Format::Json, _) => json::write(&mut io::stdout().lock(), &record),
         (Format::Text, Some(live)) => live.finish(|text| {
             text.summary(&record)?;
             text.footer(&record)?;
-            suggest_why(text)
+            why.map_or(Ok(()), |why| text.note("why", &why))
         }),
-        (Format::Text, None) => {
-            let mut text = args.output.report();
-            text.record(&record).and_then(|()| suggest_why(&mut text))
+        (Format::Text, None) if is_brief => {
+            results.and_then(|()| text.conclusion(&record, why.as_deref()))
         }
+        (Format::Text, None) => text.record(&record),
     });
     logs.iter().for_each(|logs| logs.print(&record.log));
     if is_simulated && args.reports.need_traces() {

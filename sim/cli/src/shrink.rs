@@ -172,7 +172,7 @@ pub(crate) fn minimize<'a>(
     if stop == Some(Stop::Interrupt) {
         file.report_unverified(Stop::Interrupt, result)?;
     }
-    if !shrunk.statistics.is_finished {
+    if !shrunk.statistics.is_finished && !shrunk.statistics.is_stalled {
         let option = if stop.is_some() { "--max-time" } else { "--max-runs" };
         print_stderr(format_args!("stopped at the limit; increase `{option}` to shrink further"));
     }

@@ -15,7 +15,7 @@
 
 pub(crate) mod args;
 mod cluster;
-mod findings;
+pub(crate) mod findings;
 mod merge;
 mod page;
 pub(crate) mod progress;

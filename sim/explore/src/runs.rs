@@ -178,7 +178,10 @@ impl RunGenerator {
         if let Some(fault) = &selection.call_fault {
             return self.plan_calls(seed, Some(fault)).map(Cow::Owned);
         }
-        if !selection.explore && !selection.shift_steps && self.harness == TestHarness::default() {
+        self.plan.scenario.check_experiments(&selection.experiments)?;
+        let is_as_written =
+            !selection.explore && !selection.shift_steps && selection.experiments.is_empty();
+        if is_as_written && self.harness == TestHarness::default() {
             return Ok(Cow::Borrowed(&self.plan));
         }
         let mut scenario = self.with_commands(seed, selection);
@@ -196,7 +199,7 @@ impl RunGenerator {
         seed: u64,
         fault: Option<&CallFault>,
     ) -> Result<ScenarioPlan, Diagnostics> {
-        let mut scenario = self.with_commands(seed, &Selection::default());
+        let mut scenario = self.for_calls(seed);
         calls::remove_faults(&mut scenario);
         if let Some(fault) = fault {
             calls::add_fault(&mut scenario, fault)?;
@@ -207,13 +210,13 @@ impl RunGenerator {
     /// Returns a function from the index of a phase of [`Self::plan_calls`] and a service to the
     /// faults with which its syscalls may be tested.
     pub fn permitted_crashes(&self, seed: u64) -> impl Fn(usize, &str) -> Vec<CallFaultKind> {
-        let scenario = self.with_commands(seed, &Selection::default());
+        let scenario = self.for_calls(seed);
         move |phase, service| calls::permitted_crashes(&scenario, &self.layout, phase, service)
     }
 
     /// Removes the kills that a budget with `model` or `faults` forbids from calls between services.
     pub fn remove_forbidden_kills(&self, seed: u64, rows: &mut [CallRow]) {
-        let scenario = self.with_commands(seed, &Selection::default());
+        let scenario = self.for_calls(seed);
         calls::remove_forbidden_kills(&scenario, &self.layout, rows);
     }
 
@@ -224,6 +227,13 @@ impl RunGenerator {
             Arc::new(BranchGenerator { scenario, layout, seed, branch_seed: name.seed })
         });
         PlannedBranch { name, faults }
+    }
+
+    /// Returns the scenario in which single calls are tested.
+    fn for_calls(&self, seed: u64) -> Scenario {
+        let mut scenario = self.with_commands(seed, &Selection::default());
+        scenario.replace_experiments();
+        scenario
     }
 
     fn with_commands(&self, seed: u64, selection: &Selection) -> Scenario {
@@ -237,12 +247,14 @@ impl RunGenerator {
 
     /// Returns the scenario without generated commands and faults.
     fn written(&self, seed: u64, selection: &Selection) -> Cow<'_, Scenario> {
-        let scenario: &Scenario = &self.plan.scenario;
-        if selection.shift_steps {
-            Cow::Owned(shift_steps(scenario, &self.layout, seed))
-        } else {
-            Cow::Borrowed(scenario)
+        let mut scenario = Cow::Borrowed(&*self.plan.scenario);
+        if !selection.experiments.is_empty() {
+            scenario.to_mut().select_experiments(&selection.experiments);
         }
+        if selection.shift_steps {
+            scenario = Cow::Owned(shift_steps(&scenario, &self.layout, seed));
+        }
+        scenario
     }
 }
 

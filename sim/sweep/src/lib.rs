@@ -7,6 +7,7 @@
 //! | `pool` | the interface of executors, and the local one |
 //! | [`cluster`] | the executor on Kubernetes |
 //! | `outcome` | converts a child's result to the outcome of a run |
+//! | [`experiments`] | runs the experiments of one scenario, and reproduces their failures |
 //! | [`shrink`] | executes the runs of a shrinking search |
 //! | [`causality`] | the runs of a causality analysis |
 //! | [`finding`] | decides whether a saved finding is fixed |
@@ -21,6 +22,7 @@
 
 pub mod causality;
 pub mod cluster;
+pub mod experiments;
 pub mod finding;
 mod grid;
 mod merge;

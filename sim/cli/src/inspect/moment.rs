@@ -36,23 +36,15 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Self, String> {
         let moment = match text.strip_prefix("failure") {
             Some("") => Some(Self::BeforeFailure(Duration::ZERO)),
-            Some(rest) => rest.strip_prefix('-').and_then(parse_time).map(Self::BeforeFailure),
-            None => parse_time(text).map(Self::Time),
+            Some(rest) => {
+                rest.strip_prefix('-').and_then(|it| duration(it).ok()).map(Self::BeforeFailure)
+            }
+            None => duration(text).ok().map(Self::Time),
         };
         moment.ok_or_else(|| {
-            "expected a time such as 25s or 00:25.5, `failure`, or an offset such as `failure-2s`"
-                .to_owned()
+            "expected a time such as 25.5s, `failure`, or an offset such as `failure-2s`".to_owned()
         })
     }
-}
-
-/// Parses a duration, or `MM:SS` as in reports.
-fn parse_time(text: &str) -> Option<Duration> {
-    let Some((minutes, seconds)) = text.split_once(':') else {
-        return duration(text).ok();
-    };
-    let seconds = Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?;
-    seconds.checked_add(Duration::from_secs(60) * minutes.parse::<u32>().ok()?)
 }
 
 #[cfg(test)]
@@ -62,7 +54,7 @@ mod tests {
     #[test]
     fn times_and_offsets_from_the_failure_are_parsed() {
         let ms = Duration::from_millis;
-        assert_eq!("01:02.5".parse::<Moment>(), Ok(Moment::Time(ms(62_500))));
+        assert_eq!("62.5s".parse::<Moment>(), Ok(Moment::Time(ms(62_500))));
         assert_eq!("25s".parse::<Moment>(), Ok(Moment::Time(ms(25_000))));
         assert_eq!("failure".parse::<Moment>(), Ok(Moment::BeforeFailure(ms(0))));
         assert_eq!("failure-2s".parse::<Moment>(), Ok(Moment::BeforeFailure(ms(2_000))));

@@ -208,14 +208,18 @@ fn limits(args: &SweepArgs, runs_min: u64, time: Option<Duration>) -> TrialLimit
     }
 }
 
-/// Creates the findings directory of a scenario file, and returns an unused path in it.
-fn new_path(file: &Path, signature: &Signature) -> Result<PathBuf, CommandExit> {
-    let (directory, name) = (file.with_file_name(FINDINGS), signature.short_name());
+/// Creates the findings directory of a scenario file. The error is a message for the user.
+pub(crate) fn directory(file: &Path) -> Result<PathBuf, String> {
+    let directory = file.with_file_name(FINDINGS);
     ProjectBoundary::check_output(&directory)
         .and_then(|()| std::fs::create_dir_all(&directory).map_err(|error| error.to_string()))
-        .map_err(|why| {
-            bad_input(format_args!("{}: cannot create the directory: {why}", directory.display()))
-        })?;
+        .map_err(|why| format!("{}: cannot create the directory: {why}", directory.display()))?;
+    Ok(directory)
+}
+
+/// Returns an unused path in the findings directory of a scenario file.
+fn new_path(file: &Path, signature: &Signature) -> Result<PathBuf, CommandExit> {
+    let (directory, name) = (directory(file).map_err(bad_input)?, signature.short_name());
     // Several scenarios can have the same signature.
     let (mut path, mut number) = (directory.join(format!("{name}.yaml")), 1);
     while path.exists() {
