@@ -73,6 +73,8 @@ pub struct ShrinkStatistics {
     pub size: ScenarioSize,
     /// Whether the search ran out of candidates, as opposed to being stopped early.
     pub is_finished: bool,
+    /// Whether its last runs have made no progress, so that it has stopped.
+    pub is_stalled: bool,
 }
 
 /// The smallest failing scenario found, with search statistics.

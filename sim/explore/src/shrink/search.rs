@@ -18,6 +18,9 @@ use super::{
     ViolationTimes, structure, timing,
 };
 
+/// The search ends after this many consecutive runs without a smaller scenario.
+const STALL_RUNS: usize = 40;
+
 /// The data that persists between executions of the reductions.
 #[derive(Debug)]
 pub(super) struct SearchState {
@@ -38,6 +41,8 @@ pub(super) struct SearchState {
     candidates: BTreeMap<usize, Option<Candidate>>,
     /// The final result of [`ShrinkSearch::find_cause`].
     cause: Option<Option<FailureCause>>,
+    /// The length of `used` when the last candidate was accepted.
+    progress_runs: usize,
     is_finished: bool,
 }
 
@@ -60,6 +65,7 @@ impl SearchState {
             decisions: Vec::new(),
             candidates: BTreeMap::new(),
             cause: None,
+            progress_runs: 1,
             is_finished: false,
         }
     }
@@ -78,6 +84,7 @@ impl SearchState {
             size_before: self.original.size,
             size: best.size,
             is_finished: self.is_finished,
+            is_stalled: self.used.len() - self.progress_runs >= STALL_RUNS,
         };
         ShrunkScenario { scenario: Scenario::clone(&best.scenario), run: best.run, statistics }
     }
@@ -199,6 +206,9 @@ impl<'a> ShrinkSearch<'a> {
                 let decision = candidate.clone().filter(|it| self.fails(it));
                 if self.is_final() {
                     self.state.decisions.push(decision.clone());
+                    if decision.is_some() {
+                        self.state.progress_runs = self.state.used.len();
+                    }
                 } else {
                     self.state.candidates.insert(self.calls, candidate);
                 }
@@ -312,7 +322,8 @@ impl<'a> ShrinkSearch<'a> {
             return result?;
         }
         let runs = self.state.used.len() - 1 + self.speculative.len();
-        self.is_ended |= runs as u64 >= self.goal.runs_max;
+        self.is_ended |=
+            runs as u64 >= self.goal.runs_max || runs + 1 - self.state.progress_runs >= STALL_RUNS;
         if self.is_ended {
             return None;
         }
