@@ -10,7 +10,7 @@
 # output: edit the block by hand, and replace whatever depends on real time or the build with `...`.
 #
 # The pytest tutorial needs pytest. `--book` needs mdbook, Chromium and the programs that the outages run.
-# `--screenshot` needs Chromium and npm.
+# `--screenshot` needs Chromium, npm, Python and Redis.
 #
 # Environment: SQUALL (default: a release build), CHROMIUM (default: chromium)
 set -euo pipefail

@@ -41,31 +41,27 @@ class Project:
     proxy: str = ""
     status: int = 201
     seeds: tuple = (1,)
-    # Unsynced data survives some power losses, so one failed seed is enough.
-    is_random: bool = False
 
 
 PROJECTS = {
     "correct": Project(),
     "correct-worker": Project("queue-idempotent", backend="worker"),
     "correct-proxy": Project(proxy="error timeout"),
-    "ack-first": Project("ack-first", ("was lost in api", "fault: api: killed", "lost write without api")),
-    "swallow": Project("swallow", ("was lost in api", "fault: redis: killed", "lost write without redis")),
-    "lost-update": Project("lost-update", ("path: concurrent-orders", "no fault is known"), seeds=(1, 2, 3)),
-    "queue-pop": Project("queue-pop", ("was lost in worker", "fault: worker: killed", "lost write without worker"), "worker"),
-    "accepted": Project("queue-pop", ("was lost in worker",), "worker", has_openapi=False, status=202),
-    "queue-redeliver": Project("queue-redeliver", ("duplicated", "was repeated"), "worker"),
-    "retry": Project("retry", ("was repeated from api to ledger", "fault: partition", "duplicate partition"), "ledger"),
-    "reset-retry": Project("reset-retry", ("duplicated", "the system repeated the write"), seeds=(1, 2, 3)),
-    "proxy-retry": Project(report=("duplicated", "the system repeated the write"), proxy="error timeout non_idempotent"),
-    "dual-write": Project("dual-write", (" lost: ",), seeds=(1, 2, 3)),
-    "snapshots-only": Project(report=("was lost in redis", "lost write without redis", "fault: redis: killed", "`appendonly yes`"), redis=""),
-    "everysec": Project(
-        report=("fault: redis: power lost", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3), is_random=True
-    ),
-    "no-fsync": Project("file", ("written to /data/orders", "fault: api: power lost"), seeds=(1, 2, 3), is_random=True),
-    "no-volume": Project(report=("fault: redis: disk wiped", "`volumes: [redis-data:/data]`"), has_volume=False),
-    "no-openapi": Project("swallow", ("was lost in api",), has_openapi=False),
+    "ack-first": Project("ack-first", ("api acknowledges a write before it sends it to redis", "FAIL kill api")),
+    "swallow": Project("swallow", ("api acknowledges a write before it sends it to redis", "FAIL kill redis")),
+    "lost-update": Project("lost-update", ("FAIL no faults, 4 concurrent", "overwrite each other's writes in redis"), seeds=(1, 2, 3)),
+    "queue-pop": Project("queue-pop", ("worker takes an item from redis and can lose it", "FAIL kill worker"), "worker"),
+    "accepted": Project("queue-pop", ("worker takes an item from redis",), "worker", has_openapi=False, status=202),
+    "queue-redeliver": Project("queue-redeliver", ("duplicated", "repeats a write"), "worker"),
+    "retry": Project("retry", ("api repeats a write, and ledger applies it again", "FAIL partition"), "ledger"),
+    "reset-retry": Project("reset-retry", ("duplicated", "api repeats a write"), seeds=(1, 2, 3)),
+    "proxy-retry": Project(report=("duplicated", "proxy repeats a write"), proxy="error timeout non_idempotent"),
+    "dual-write": Project("dual-write", (" lost",), seeds=(1, 2, 3)),
+    "snapshots-only": Project(report=("redis acknowledges a write before it stores it", "FAIL kill redis", "`appendonly yes`"), redis=""),
+    "everysec": Project(report=("FAIL power loss of redis", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3)),
+    "no-fsync": Project("file", ("wrote it to /data/orders", "FAIL power loss of api"), seeds=(1, 2, 3)),
+    "no-volume": Project(report=("redis loses its data when its container is replaced", "keep /data"), has_volume=False),
+    "no-openapi": Project("swallow", ("api acknowledges a write before",), has_openapi=False),
 }
 
 
@@ -108,18 +104,18 @@ def write(directory, project):
 
 
 def is_as_expected(directory, project, seed):
-    command = [SQUALL, "run", ".", "--seed", str(seed)] + ["--request", REQUEST] * (not project.has_openapi)
+    command = [SQUALL, "run", ".", "--seed", str(seed), "--jobs", "1"] + ["--request", REQUEST] * (not project.has_openapi)
     done = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, text=True)
     report = " ".join(done.stdout.split())
-    parts = ("FAIL set", *project.report) if project.report else ("PASS set",)
+    parts = project.report or ("Writes with POST /orders",)
     is_ok = done.returncode == bool(project.report) and all(part in report for part in parts)
-    print(f"{directory.name}, seed {seed}:", "ok" if is_ok else f"expected {parts} in\n{done.stdout}", flush=True)
+    print(f"{directory.name}, seed {seed}:", done.stdout.splitlines()[-1] if is_ok else f"expected {parts} in\n{done.stdout}", flush=True)
     return is_ok
 
 
 def check(directory, project):
     write(directory, project)
-    return (any if project.is_random else all)(is_as_expected(directory, project, seed) for seed in project.seeds)
+    return all(is_as_expected(directory, project, seed) for seed in project.seeds)
 
 
 if __name__ == "__main__":

@@ -279,7 +279,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "pages",
         summary: "The HTML reports and SplitDim's page work in Chromium",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, Debian("chromium", "chromium"), NODE, NPM, CURL]],
+        needs: &[&[SQUALL, Debian("chromium", "chromium"), NODE, NPM, CURL, PYTHON, REDIS]],
         timeout: Duration::from_mins(10),
         command: "sim/report/tests/page/run.sh; services/apps/splitdim/tests/page/run.sh",
     },

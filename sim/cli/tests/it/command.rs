@@ -168,10 +168,10 @@ fn run_exit_status_matches_verdict() {
             "inconclusive: web (web was emulated): cannot evaluate backend a",
         ),
     ] {
-        let output = expect_status(&web(name, expect), "run scenario.yaml", code);
+        let output = expect_status(&web(name, expect), "run scenario.yaml --verbose", code);
         let text = out(&output);
         assert!(text.contains(&format!("\n{headline}")), "{text}");
-        assert!(text.contains("1 setting is not simulated: worker_processes\n"), "{text}");
+        assert!(text.contains("worker_processes ("), "{text}");
         assert!(text.contains("replay: squall run scenario.yaml --seed 1"), "{text}");
         assert!(!text.contains('\u{1b}'), "no colours in a pipe");
         assert_eq!(err(&output), "");

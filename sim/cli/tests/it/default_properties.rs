@@ -49,7 +49,7 @@ fn server_that_stops_listening_during_a_fault_fails_to_recover() {
         + "\nclients: [{name: load, get: 'http://tests/', rate: 1/s}]";
     let run = run("closed", "", script, &scenario);
     let detail = &run.expect("failed", "services-recover")["detail"];
-    assert!(detail.as_str().unwrap().starts_with("requests of load still fail"), "{detail}");
+    assert!(detail.as_str().unwrap().starts_with("requests still fail"), "{detail}");
 }
 
 #[test]

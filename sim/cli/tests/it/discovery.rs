@@ -34,11 +34,12 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
     expect_status(&project, "init", 0);
     let text = read(&project, "scenario.yaml");
     let parts = [
-        "# Reaches web, api, db. - name: load host: api.test get: \"http://localhost:80/deep\"",
+        "- name: load get: http://localhost/deep headers: {host: api.test}",
+        "reaches web, api, db.",
         "kill: db",
         // Only the traffic shows this dependency.
-        "partition: {between: db, and: [api]}",
-        "recreate: [api]",
+        "experiment: partition api from db",
+        "recreate: api",
     ];
     assert_contains(&unwrapped(&text), &parts);
     assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
@@ -59,23 +60,16 @@ fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
     expect_status(&project, "init", 0);
     let text = unwrapped(&read(&project, "scenario.yaml"));
     let parts = [
-        "phase: concurrent writes",
-        "before: response, call: \"RPUSH orders during POST /orders\", in: api, peer: redis",
+        "experiment: no faults, 4 concurrent writers",
+        "RPUSH orders during POST /orders",
         "reset: call",
         "kill: peer",
-        "`squall sweep --each-call` tests all",
         "power_off: redis",
-        "phase: read before redeploy",
+        "discard_unsynced: all",
         "wipe: redis",
-        "restart: [api]",
-        "Add `volumes: [redis-data:/data]`",
+        "restart: api",
     ];
     assert_contains(&text, &parts);
-    let seconds_after = |prefix: &str| -> u64 {
-        text.split_once(prefix).unwrap().1.split([' ', 's']).next().unwrap().parse().unwrap()
-    };
-    // The redeploy may wait for the default grace period before the recovery starts.
-    assert_eq!(seconds_after("recovers: {within: "), seconds_after("is followed by ") + 10);
     assert!(!text.contains("LRANGE") && !text.contains("LLEN"), "{text}");
     assert!(!text.contains("power_off: api") && !text.contains("replace api"), "{text}");
     expect_status(&project, "validate scenario.yaml", 0);
@@ -87,7 +81,7 @@ fn warm_up_covers_a_server_that_starts_slowly() {
                     command: [sh, -c, \"sleep 20; exec nginx -g 'daemon off;'\"]}";
     let init = squall(&project("slow", services, ""), &["init", "--output", "-"]);
     let text = unwrapped(&out(&init));
-    let (_, rest) = text.split_once("phase: warm-up for: ").expect(&text);
+    let (_, rest) = text.split_once("phase: warm-up, for: ").expect(&text);
     let seconds: u64 = rest.split('s').next().unwrap().parse().unwrap();
     assert!((21..60).contains(&seconds), "{text}{}", err(&init));
 }
@@ -146,7 +140,7 @@ fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
 clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
 phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '> 0'}}]";
     write(&project, "s.yaml", scenario);
-    let text = out(&squall(&project, &["run", "s.yaml"]));
+    let text = out(&squall(&project, &["run", "s.yaml", "--verbose"]));
     assert_contains(
         &unwrapped(&text),
         &["already failing before it", "every request of load failed before the first"],
@@ -157,12 +151,19 @@ phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '>
 #[test]
 fn default_scenario_lists_a_dead_service_behind_a_static_page() {
     let servers = "server { listen 80; location / { return 200; } }";
-    for (name, script) in [("exits", "sleep 2; exit 1"), ("never-listens", "sleep 1; sleep 9999")] {
+    for (name, script, part) in [
+        ("exits", "sleep 2; exit 1", "failed: 1 finding in 2 of "),
+        (
+            "never-listens",
+            "sleep 1; sleep 9999",
+            "limits: no write was sent; no traffic reached api",
+        ),
+    ] {
         let services = format!(
             "{WEB}, api: {{image: busybox, x-squall: {{use: emulator}}, expose: [3000], command: [sh, -c, '{script}']}}"
         );
         let run = squall(&project(name, &services, servers), &["run", "."]);
-        assert_contains(&unwrapped(&out(&run)), &["[reads only; no traffic: api]"]);
+        assert_contains(&unwrapped(&out(&run)), &[part]);
     }
 }
 
@@ -208,11 +209,11 @@ spec:
 ";
     let directory = directory("discovery-kubernetes");
     write(&directory, "shop.yaml", manifest);
-    let run = expect_status(&directory, "run shop.yaml --use api=stub", 0);
+    let run = expect_status(&directory, "run shop.yaml --use api=stub --verbose", 0);
     let parts = [
         "/v1 (Host: shop.test) reaches ingress-nginx-controller, api.",
-        "api-1 killed",
-        "api recreated",
+        "ok kill api-1",
+        "ok redeploy api",
     ];
     assert_contains(&unwrapped(&out(&run)), &parts);
 }

@@ -32,13 +32,13 @@ fn trace(output: &Output) -> String {
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_run_with_explore() {
     let directory = web("explore-draw", EXPLORING);
-    let plain = expect_status(&directory, "run scenario.yaml --seed 3", 0);
-    let explored = expect_status(&directory, "run scenario.yaml --explore --seed 3", 1);
+    let plain = expect_status(&directory, "run scenario.yaml --seed 3 -v", 0);
+    let explored = expect_status(&directory, "run scenario.yaml --explore --seed 3 -v", 1);
     let replay = "replay: squall run scenario.yaml --explore --seed 3";
     assert!(out(&explored).contains(replay), "{}", out(&explored));
     let generated = expect_status(&directory, "init scenario.yaml --explore --seed 3", 0);
     write(&directory, "generated.yaml", &out(&generated));
-    let again = squall(&directory, &["run", "generated.yaml"]);
+    let again = squall(&directory, &["run", "generated.yaml", "-v"]);
     assert_eq!(trace(&again), trace(&explored));
     assert_ne!(trace(&plain), trace(&explored));
     for input in ["./scenario.yaml", "nginx.conf"] {
@@ -79,16 +79,15 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
-    let default_run = expect_status(&directory, "run docker-compose.yml --seed 1", 0);
-    let text = unwrapped(&out(&default_run));
-    assert!(text.contains("no traffic: spare"), "{text}");
-    let impact = "without web 100% of the requests fail, recovered ";
-    assert!(text.contains(impact), "{text}");
-    assert!(text.contains("without spare no traffic: spare"), "{text}");
+    let default_run = expect_status(&directory, "run docker-compose.yml --seed 1 -v", 0);
+    assert_contains(
+        &unwrapped(&out(&default_run)),
+        &["no traffic reached spare", "ok kill web requests fail"],
+    );
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     write(&directory, "kept.yaml", &out(&generated));
-    let kept = squall(&directory, &["run", "kept.yaml", "--seed", "1"]);
+    let kept = squall(&directory, &["run", "kept.yaml", "--seed", "1", "-v"]);
     assert_eq!((trace(&default_run), default_run.status), (trace(&kept), kept.status));
 }
 
@@ -108,8 +107,7 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
 fn one_shot_container_that_has_exited_does_not_fail_the_run() {
     let directory = web_with_task("finished-made", "echo done", "");
     let text = out(&expect_status(&directory, "run docker-compose.yml --verbose", 0));
-    assert!(text.contains("inconclusive for task: it had already exited"), "{text}");
-    assert!(!text.contains("task: started"), "a finished job is not restarted:\n{text}");
+    assert!(!text.contains("kill task"), "a finished job is not a target:\n{text}");
 }
 
 #[test]
@@ -194,7 +192,7 @@ invariants: [every-request-answered]
     assert_eq!(text.matches("phase: ").count(), 1, "{text}");
     assert!(text.contains("kill: web"), "{text}");
     assert!(!text.contains("pause") && !text.contains("loss"), "{text}");
-    let replayed = expect_status(&directory, "run scenario-shrunk.yaml", 1);
+    let replayed = expect_status(&directory, "run scenario-shrunk.yaml -v", 1);
     assert!(text.contains(&trace(&replayed)), "{text}\n{}", out(&replayed));
     // Once the failure no longer occurs, the run notes that the file's `expected` is outdated.
     edit(&directory, "scenario-shrunk.yaml", "kill: web", "kill: spare");

@@ -149,7 +149,7 @@ fn denied_sandbox_is_an_error_before_any_run() {
             "`--cap-add SYS_ADMIN --cap-add SYS_PTRACE --",
         ),
         ("-sys_ptrace", "run scenario.yaml", 255, "`--cap-add SYS_PTRACE --"),
-        ("-sys_admin", "run scenario.yaml --use job=stub", 0, "25 ok"),
+        ("-sys_admin", "run scenario.yaml --use job=stub", 0, "passed: "),
     ] {
         let mut command = crate::common::isolated("setpriv", &directory);
         command.args(["--bounding-set", dropped, env!("CARGO_BIN_EXE_squall")]);

@@ -188,7 +188,11 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
     // The umask does not affect the trace.
     let mut shell = isolated("sh", &directory);
-    shell.args(["-c", r#"umask 027; "$0" run scenario.yaml"#, env!("CARGO_BIN_EXE_squall")]);
+    shell.args([
+        "-c",
+        r#"umask 027; "$0" run scenario.yaml --verbose"#,
+        env!("CARGO_BIN_EXE_squall"),
+    ]);
     let other = out(&shell.env("SQUALL_IMAGES", directory.join("store")).output().unwrap());
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
@@ -371,7 +375,7 @@ esac
     assert!(log.contains("saving acme/web:1 (0 MB) from docker, first use only"), "{log}");
     // Discovery finds a working request to the exported image.
     let generated = squall(&directory, &docker, "init compose.yml --output -");
-    assert_contains(&out(&generated), &["phase: baseline"]);
+    assert_contains(&out(&generated), &["experiment: no faults"]);
 }
 
 #[test]
@@ -418,7 +422,7 @@ fn docker_is_not_queried_for_a_service_that_selects_its_emulator() {
     let directory = directory_with("known", &files);
     let docker = write_executable(&directory, "docker", "#!/bin/sh\ntouch asked\n");
     let (text, _) = run(&directory, docker, "run .");
-    assert!(text.contains("web: built-in emulator up after"), "{text}");
+    assert!(text.contains("web: built-in emulator"), "{text}");
     assert!(!directory.join("asked").exists());
 }
 

@@ -109,7 +109,7 @@ fn core_has_the_thread_ids_of_the_guest_and_leaves_the_trace_unchanged() {
 fn stacks_show_both_threads_of_a_deadlock_and_leave_the_trace_unchanged() {
     let (directory, _) = recorded("inspect-stacks", DEADLOCK, 2);
     let text = run(&directory, "inspect run.json --at 4s --stacks", 0);
-    assert_contains(&text, &["reproduced: inconclusive", "app at 00:04.000\n  process 1 (bugs)"]);
+    assert_contains(&text, &["reproduced: inconclusive", "app at 4.000 s\n  process 1 (bugs)"]);
     let (main, other) = text.split_once("thread 2 (bugs)").unwrap_or_else(|| panic!("{text}"));
     assert_contains(main, &["lock_both (bugs+0x", "charge (bugs+0x", "main (bugs+0x"]);
     assert_contains(other, &["lock_both (bugs+0x", "refund (bugs+0x"]);
@@ -119,7 +119,7 @@ fn stacks_show_both_threads_of_a_deadlock_and_leave_the_trace_unchanged() {
 #[needs(GUESTS)]
 fn report_shows_the_stacks_of_a_command_that_timed_out() {
     let (directory, report) = recorded("inspect-timeout", DEADLOCK, 2);
-    assert_contains(&report, &["STACKS app at", "bugs` timed out", "charge (", "refund ("]);
+    assert_contains(&report, &["app at", "bugs` timed out", "charge (", "refund ("]);
     assert!(!report.contains("process 1 "), "{report}");
     // The timeout is the failure, and the command is still running then.
     let output = inspect(&directory, &["--stacks"]);
@@ -143,7 +143,7 @@ system: {{compose: compose.yaml, use: {{app: {{run: {program}}}}}}}
 phases: [{{phase: all, for: 4s}}]"
         );
         let (directory, report) = recorded(name, &scenario, 1);
-        assert_contains(&report, &["STACKS app at", "(bugs) corrupt (bugs+0x", "main (bugs+0x"]);
+        assert_contains(&report, &["app at", "(bugs) corrupt (bugs+0x", "main (bugs+0x"]);
         let output = inspect(&directory, &["--core", "app"]);
         let core = output["cores"].as_array().unwrap().last().unwrap();
         assert_eq!(core_threads(core), [(11, core["pid"].as_u64().unwrap() as u32)], "{name}");

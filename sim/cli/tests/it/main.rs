@@ -19,6 +19,7 @@ mod docs;
 mod each_call;
 mod each_syscall;
 mod evidence;
+mod experiments;
 mod explore;
 mod files;
 mod findings;

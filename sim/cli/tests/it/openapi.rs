@@ -13,13 +13,8 @@ fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scen
     let text = combined(&output);
     assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
     let summary = out_json(&output);
-    let checks = summary["invariants"].as_array().unwrap().iter();
-    let sets = Vec::from_iter(checks.filter(|check| check["name"] == "set"));
-    let has = |passed: bool, parts: &[&str]| {
-        let mut details = sets.iter().filter(|set| set["passed"] == passed);
-        details.any(|set| parts.iter().all(|part| set["detail"].to_string().contains(part)))
-    };
-    assert!(has(true, &["acknowledged elements were read"]), "{sets:?}");
-    assert!(has(false, &[" lost: ", "read-notes"]), "{sets:?}");
-    assert!(has(false, &["the system repeated the write", "read-orders"]), "{sets:?}");
+    let experiments = summary["experiments"].to_string();
+    for part in ["\"passed\"", " lost\"", " duplicated\""] {
+        assert!(experiments.contains(part), "{experiments}");
+    }
 }

@@ -21,13 +21,14 @@ fn max_width(text: &str) -> usize {
 }
 
 #[test]
-fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
+fn output_of_the_tutorial_has_at_most_8_lines_besides_its_experiments() {
     let output = squall(Path::new(ROOT), &["run", "examples/tutorial"]);
     let text = combined(&output);
     // Lines of progress, such as `[10 s] phase 3 of 9`, depend on the speed of the machine.
-    assert!(text.lines().filter(|line| !line.starts_with('[')).count() <= 40, "{text}");
+    let is_other = |line: &&str| !["[", "  ok ", "  slow "].iter().any(|it| line.starts_with(it));
+    assert!(text.lines().filter(is_other).count() <= 8, "{text}");
     assert!(max_width(&text) <= 120, "{text}");
-    let parts = ["api-1, api-2   stub", "without db", "\npassed: shop", "replay: squall run"];
+    let parts = ["api-1, api-2 ran as stubs", "slow  kill api-2", "\npassed: 12 experiments"];
     assert_contains(&text, &parts);
 }
 
@@ -52,7 +53,6 @@ fn verbose_adds_phases_and_setting_locations() {
     for part in ["======= quiet ========", "two.conf: worker_processes (4)"] {
         assert!(verbose.contains(part) && !normal.contains(part), "`{part}`:\n{normal}{verbose}");
     }
-    assert!(normal.contains("2 settings are not simulated: build, worker_processes"), "{normal}");
     assert!(max_width(&verbose) <= 120, "{verbose}");
 }
 

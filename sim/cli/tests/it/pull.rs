@@ -110,7 +110,7 @@ fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
         project.command(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     });
     let [run, sweep] = children.map(|child| child.wait_with_output().unwrap());
-    assert_contains(&text(&run), &["web the image", "passed: pull", "status Some(0)"]);
+    assert_contains(&text(&run), &["passed: pull", "status Some(0)"]);
     assert_contains(&text(&sweep), &["status Some(0)"]);
     assert_contains(&(text(&run) + &text(&sweep)), &[&format!("digest {}", first.index)]);
     assert_eq!(proxy.requests(&first.layer).len(), 1);

@@ -142,7 +142,7 @@ fn report_takes_neither_the_program_nor_permissions_from_a_record() {
         replay["allows_pulls"] = json!(true);
         replay["run_options"] = json!(["--html=tampered"]);
     });
-    let text = run(&directory, "report edited.json", 0);
+    let text = run(&directory, "report edited.json --verbose", 0);
     let parts = ["replay: squall run './-s.yaml; touch pwned #' --seed 1 --no-build\n"];
     assert_contains(&text, &parts);
     assert_contains(&text, &["options `--html=tampered --allow-path /tampered --pull=missing`"]);

@@ -107,7 +107,7 @@ workload: {{service: tests, command: [sh, -c, {script:?}]}}"
     );
     let project = directory_with("step-test", &[("compose.yaml", &compose), ("x.yaml", &scenario)]);
     add_http_program(&project);
-    let text = run_unwrapped(&project, "run x.yaml", 0);
+    let text = run_unwrapped(&project, "run x.yaml --verbose", 0);
     assert_contains(&text, &["web power lost"]);
     let test = r#"tests: http get web 1 && $SQUALL step "pause: web" && ! http get web 1"#;
     run_unwrapped(&project, &format!("run compose.yaml --test '{test}'"), 0);

@@ -86,7 +86,7 @@ fn static_site(name: &str) -> PathBuf {
 #[needs(GUESTS, PYTHON)]
 fn curl_command_is_sent_to_the_entry_point_of_its_port() {
     let curl = r#"curl --json '{"name":"x"}' 127.0.0.1:9000/orders | jq"#;
-    let client = "base_url: 'http://localhost:9000'";
+    let client = "http://localhost:9000/orders";
     assert_derives(&project("curl", "'9000:8000'"), curl, &[client]);
 }
 
@@ -126,7 +126,7 @@ paths:
 #[test]
 #[needs(GUESTS, CURL, PYTHON)]
 fn requests_of_tests_are_recorded_and_the_tests_do_not_run_in_the_scenario() {
-    let parts = ["base_url: 'http://api:8000'", "exclude: tests"];
+    let parts = ["http://api:8000/orders", "exclude: tests"];
     assert_derives(&project("tests", ""), "tests: sh /app/test.sh api", &parts);
     let parts = ["api:8000 are sent to http://localhost:9000"];
     assert_derives(&project("loopback", "'9000:8000'"), "api: sh /app/test.sh localhost", &parts);
@@ -141,11 +141,10 @@ fn tests_that_send_no_http_are_inconclusive() {
 }
 
 #[test]
-fn last_line_shows_the_option_if_no_write_is_known() {
+fn help_shows_the_option_if_no_write_is_known() {
     let output = expect_status(&static_site("hint"), "run .", 0);
-    let hint =
-        "--request 'curl -d BODY http://localhost:8080/PATH' or --request 'tests: COMMAND'\n";
-    assert!(err(&output).ends_with(hint), "{}", err(&output));
+    let hint = "--request 'curl -d BODY http://localhost:8080/PATH' or --test 'tests: CMD'";
+    assert_contains(&err(&output), &[hint]);
 }
 
 #[test]

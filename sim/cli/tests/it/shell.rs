@@ -91,6 +91,6 @@ fn invalid_shell_options_are_reported() {
 #[needs(GUESTS)]
 fn shell_after_the_end_of_the_run_is_inconclusive() {
     let directory = system("shell-late");
-    let output = expect_status(&directory, "inspect scenario.yaml --shell box --at 01:00", 2);
+    let output = expect_status(&directory, "inspect scenario.yaml --shell box --at 60s", 2);
     assert_contains(&out(&output), &["the-shell-opens", "the run ended before"]);
 }

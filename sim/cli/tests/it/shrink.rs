@@ -70,7 +70,7 @@ echo compacting; exec sleep infinity > /tmp/new
     ];
     let project = directory_with("shrink-activity", &files);
     for (command, status) in
-        [("run x.yaml", 1), ("why x.yaml", 0), ("shrink x.yaml --max-runs 2", 1)]
+        [("run x.yaml --verbose", 1), ("why x.yaml", 0), ("shrink x.yaml --max-runs 2", 1)]
     {
         let text = run(&project, command, status);
         let parts = ["a-1: killed", "/tmp/new: created ", "open for writing", "│ compacting"];

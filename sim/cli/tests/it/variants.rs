@@ -46,8 +46,8 @@ fn run_uses_the_scenario_variant_named_on_the_command_line() {
     let directory = web("variants-run");
     let broken = "failed: web (broken) (web was emulated): no-failed-request is violated; 1 more failed check";
     for (args, code, wanted) in [
-        ("", 0, "replay: squall run web.yaml --seed 1"),
-        ("--variant broken", 1, broken),
+        ("--verbose", 0, "replay: squall run web.yaml --seed 1"),
+        ("--variant broken --verbose", 1, broken),
         ("--variant killed", 1, "replay: squall run web.yaml --variant killed --seed 1"),
     ] {
         let output = expect_status(&directory, &format!("run web.yaml {args}"), code);

@@ -95,9 +95,9 @@ fn run_names_the_hop_and_the_fault_of_a_lost_write() {
     let text = interrupt_writes("queue-pop", &["api", "worker"], "kill: worker", "run");
     let parts = [
         " acknowledged write",
-        "without worker \"order",
-        "was lost in worker path: writer → api, api → redis, redis → worker",
-        "and never sent it to redis; no write to a file was observed fault: worker: killed",
+        "worker takes an item from redis and can lose it",
+        "redis → worker \"order",
+        "worker killed worker never sent it to redis",
     ];
     assert_contains(&text, &parts);
     assert!(!text.contains("read →") && !text.contains("appendfsync"), "{text}");
@@ -109,8 +109,21 @@ fn write_that_a_datastore_did_not_persist_is_reported_with_its_settings() {
     let text = interrupt_writes("snapshots-only", &["api"], "kill: redis", "run");
     assert_contains(
         &text,
-        &["was lost in redis", "only with `appendonly yes` and `appendfsync always`"],
+        &[
+            "redis acknowledges a write before it stores it",
+            "only with `appendonly yes` and `appendfsync always`",
+        ],
     );
+}
+
+#[test]
+#[needs(GUESTS, PYTHON, REDIS)]
+fn lost_update_is_explained_by_the_concurrent_request() {
+    let project = orders("update", "lost-update", &["api"]);
+    let run = squall(&project, &["run", ".", "--experiment", "no faults, 4 concurrent writers"]);
+    let parts =
+        ["to api overwrite each other's writes in redis", "from a concurrent request, and without"];
+    assert_contains(&crate::common::unwrapped(&out(&run)), &parts);
 }
 
 #[test]
@@ -120,7 +133,7 @@ fn why_names_the_repeated_hop_of_a_duplicate_and_shows_file_writes() {
     let text = interrupt_writes("retry", &["api", "ledger"], step, "why");
     let parts = [
         " duplicated",
-        "was repeated from api to ledger",
+        "api repeats a write, and ledger applies it again",
         "fault partition: redis and ledger",
         "redis wrote it to /",
         ".aof",
@@ -134,7 +147,7 @@ fn loss_behind_an_encoded_hop_is_not_attributed_to_the_last_visible_host() {
     let text = interrupt_writes("encoded", &["api"], "kill: redis", "why");
     let parts = ["was last seen in api", "api may have sent it to redis", "fault redis: killed"];
     assert_contains(&text, &parts);
-    assert!(!text.contains("was lost in api"), "{text}");
+    assert!(!text.contains("api lost a write"), "{text}");
 }
 
 #[test]
@@ -151,7 +164,7 @@ phases:
     let project = directory_with("why-command", &[("compose.yaml", compose), ("x.yaml", scenario)]);
     add_http_program(&project);
     let text = run_unwrapped(&project, "run x.yaml --record run.json", 1);
-    assert_contains(&text, &["REQUESTS total 2", "why: squall why x.yaml"]);
+    assert_contains(&text, &["why: squall why x.yaml"]);
     let record: serde_json::Value = serde_json::from_str(&read(&project, "run.json")).unwrap();
     assert_eq!(record["exchanges"]["0"]["url"], "http://web/first");
     assert_eq!(record["requests"][1]["outcome"]["failure"], "timeout");

@@ -8,15 +8,15 @@ use squall_report::{activity, page};
 
 use crate::common::{empty_record, terminal, written};
 
-const EXPECTED: &str = "  00:02.000 db: failpoint after rename of /x/log, then power lost
+const EXPECTED: &str = "  2.000 s db: failpoint after rename of /x/log, then power lost
     threads     x-server (tid 7, x-compact): in rename of /x/log, at the failpoint
                 x-server (tid 1): running
     files       /x/log: renamed from /x/tmp 20 µs earlier
                 /x/wal: modified 1.5 ms earlier, open for writing
     discarded   /x/log: replaced file restored
                 /x/wal: length reverted from 90 to 60 bytes, writes lost within bytes 0..10
-    log         00:01.000 │ x-started
-                00:02.000 │ <compacting>
+    log         1.000 s │ x-started
+                2.000 s │ <compacting>
 ";
 
 fn record() -> RunRecord {
@@ -58,7 +58,7 @@ fn record() -> RunRecord {
 fn activity_has_threads_files_discarded_changes_and_the_last_lines() {
     assert_eq!(activity::text(&record().activity_excerpts()), EXPECTED);
     let html = written(|out| page::write(out, &record()));
-    assert!(html.contains("00:02.000 │ &lt;compacting&gt;</pre>"));
+    assert!(html.contains("2.000 s │ &lt;compacting&gt;</pre>"));
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn text_report_has_the_activity_only_for_a_failed_run_with_few_faults() {
     passed.summary.verdict = Verdict::Passed;
     many.activities = vec![many.activities[0].clone(); 4];
     let [failed, passed, many] =
-        [record(), passed, many].map(|it| terminal(&it, Verbosity::Normal));
+        [record(), passed, many].map(|it| terminal(&it, Verbosity::Verbose));
     assert!(failed.contains(EXPECTED), "{failed}");
     assert!(!passed.contains("ACTIVITY") && !many.contains("ACTIVITY"));
 }

@@ -58,16 +58,12 @@ fn intervals_s(record: &RunRecord) -> Vec<(u64, Option<u64>)> {
 }
 
 #[test]
-fn overlapping_outages_agree_with_the_headline() {
+fn overlapping_outages_share_their_failures() {
     let events = json!([event(4, "b", Kill), event(8, "a", Kill)]);
     let record = record(events, &[(4, "b-1", Some(false)), (8, "a-1", Some(false))], |s| s >= 8);
     assert_reported(
         &record,
-        &[
-            "b killed 75% of the requests fail; overlaps with a killed",
-            "a killed 100% of the requests fail; overlaps with b killed",
-            "12 of 20 requests failed while b or a was down",
-        ],
+        &["b killed 75% of the requests fail", "a killed 100% of the requests fail"],
     );
 }
 
@@ -77,7 +73,7 @@ fn power_loss_that_lasts_to_the_end_has_all_its_failures() {
         json!([{"at_us": 10 * S, "host": "a", "event": Event::from(Fault::PowerOff), "begins": 1}]);
     let record = record(events, &[], |s| s >= 10);
     assert_eq!(intervals_s(&record), [(10, None)]);
-    assert_reported(&record, &["10 of 20 requests failed while a was down"]);
+    assert_reported(&record, &["a power lost 100% of the requests fail"]);
 }
 
 #[test]
@@ -85,13 +81,7 @@ fn recreate_has_the_failures_until_its_program_has_started() {
     let changes = [(5, "a-1", Some(false)), (6, "a-1", Some(true))];
     let record = record(json!([event(5, "a", Recreate)]), &changes, |s| (5..10).contains(&s));
     assert_eq!(intervals_s(&record), [(5, Some(6))]);
-    assert_reported(
-        &record,
-        &[
-            "a recreated 5 requests fail, the last one 4.00 s later",
-            "5 of 20 requests failed while a was down",
-        ],
-    );
+    assert_reported(&record, &["a recreated 5 requests fail, the last one 4.00 s later"]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod activity;
 mod common;
 mod draw;
+mod explanation;
 mod files;
 mod history;
 mod intervals;

@@ -40,13 +40,13 @@ fn request_trace_text_starts_with_the_cause_of_the_failure() {
     let expected = "\
 Request 812 got 504 after 3.001 s: nginx called \"backend2\", which was killed at 12.000 s
 
-fault  backend2: killed, 00:12.0000
+fault  backend2: killed, 12.0000 s
 
-  00:13.0000  load → nginx      GET /data?a=1&b=<2>
-  00:13.0004  nginx → backend2  SYN: lost
-  00:14.0004  nginx → backend2  SYN again: lost
-  00:16.0004  nginx             connect timed out
-  00:16.0004  nginx → load      HTTP 504
+   13.0000 s  load → nginx      GET /data?a=1&b=<2>
+   13.0004 s  nginx → backend2  SYN: lost
+   14.0004 s  nginx → backend2  SYN again: lost
+   16.0004 s  nginx             connect timed out
+   16.0004 s  nginx → load      HTTP 504
 ";
     assert_eq!(text(&example_trace()), expected);
 }

@@ -128,7 +128,7 @@ fn one_screen(record: &RunRecord) -> String {
 }
 
 #[test]
-fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
+fn long_lists_show_the_failed_checks_and_the_last_faults() {
     let mut record = record();
     let failed = record.summary.invariants[0].clone();
     let passed = |n| Invariant { name: format!("ok-{n}"), passed: Some(true), ..failed.clone() };
@@ -143,9 +143,9 @@ fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
     };
     record.events = (0..30).map(fault).collect();
     let text = one_screen(&record);
-    assert!(text.lines().count() <= 40, "{text}");
-    assert!(text.contains("a: f29") && text.contains("and 20 more"), "{text}");
-    let (_, checks) = text.split_once("CHECKS\n").unwrap();
+    assert!(text.lines().count() <= 20, "{text}");
+    assert!(text.contains("a: f29") && !text.contains("a: f20"), "{text}");
+    let (_, checks) = text.split_once("\n\n").unwrap();
     let marks: Vec<_> = checks.lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(marks[..4], ["FAIL", "FAIL", "INCONCLUSIVE", "PASS"], "{text}");
 }
@@ -169,7 +169,7 @@ fn request_that_counts_in_a_later_phase_is_reported() {
     let mut record = record();
     record.summary.phases[0].moved.to_later.insert(6);
     record.summary.phases[1].moved.from_earlier.insert(6);
-    let text = one_screen(&record);
+    let text = terminal(&record, Verbosity::Verbose);
     let line = "request 6: in flight during a step; counted in \"silence\"";
     assert!(text.contains(line), "{text}");
 }
@@ -181,7 +181,8 @@ fn inconclusive_headline_gives_the_reason() {
     record.summary.invariants.clear();
     record.summary.phases.remove(0);
     let headline = "kill-follower: cannot evaluate success in \"silence\" (nothing to count)";
-    assert!(one_screen(&record).contains(headline), "{}", one_screen(&record));
+    let text = terminal(&record, Verbosity::Quiet);
+    assert!(text.contains(headline), "{text}");
 }
 
 #[test]
@@ -190,7 +191,7 @@ fn headline_of_a_failed_startup_gives_the_cause() {
     let (name, detail) = (THE_SYSTEM_STARTS.to_owned(), "db exited".to_owned());
     record.summary.invariants =
         vec![Invariant { name, passed: Some(false), detail, ..Invariant::default() }];
-    let text = one_screen(&record);
+    let text = terminal(&record, Verbosity::Quiet);
     assert!(text.contains("failed: kill-follower: the-system-starts: db exited"), "{text}");
 }
 

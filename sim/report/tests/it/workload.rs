@@ -46,7 +46,7 @@ fn reasons_for_unexpected_responses_are_shown() {
     let mut record = crate::text::record();
     let reasons = vec!["POST /login: redirected to /login".to_owned()];
     record.summary.phases[0].answers.insert("unexpected response".to_owned(), reasons);
-    for text in [terminal(&record, Verbosity::Normal), page_body(&record)] {
+    for text in [terminal(&record, Verbosity::Verbose), page_body(&record)] {
         assert!(text.contains("unexpected response: POST /login: redirected to /login"), "{text}");
     }
 }
@@ -120,7 +120,7 @@ fn junit_marks_unreached_properties_as_skipped_and_locates_failures() {
     assert_eq!(counts, ["8", "4", "1"].map(Some));
     let skipped = document.descendants().find(|node| node.has_tag_name("skipped")).unwrap();
     assert_eq!(skipped.parent().unwrap().attribute("name"), Some("a failover happened"));
-    assert!(xml.contains("at 00:04.200 in api, app.py:31"), "{xml}");
+    assert!(xml.contains("at 4.200 s in api, app.py:31"), "{xml}");
 }
 
 #[test]
@@ -135,8 +135,7 @@ fn junit_reports_an_error_if_only_built_in_properties_passed() {
 fn html_report_draws_violations_but_has_no_request_traces_for_operations() {
     let mut record = record();
     let body = page_body(&record);
-    for part in
-        ["#t=00:04.200&amp;log=api", ">read → 3</text>", "class=\"cycle\"", "Notable operations"]
+    for part in ["#t=4.2&amp;log=api", ">read → 3</text>", "class=\"cycle\"", "Notable operations"]
     {
         assert!(body.contains(part), "no `{part}` in {body}");
     }

@@ -1,14 +1,14 @@
 // Browser tests of the HTML report, in Chromium. See run.sh.
 // Arguments: a screenshot directory, then the pages of a passed run, a failed run, a run with many
-// requests, a comparison, a sweep, a run with properties and operations, and a run with markup in
-// its headers, bodies and logs.
+// requests, a comparison, a sweep, a run with properties and operations, a run with markup in
+// its headers, bodies and logs, and a run with lost writes.
 'use strict';
 
 const assert = require('node:assert/strict');
 const {pathToFileURL} = require('node:url');
 const {chromium} = require('playwright-core');
 
-const [pictures, passed, failed, many, compared, swept, workload, hostile] = process.argv.slice(2);
+const [pictures, passed, failed, many, compared, swept, workload, hostile, lost] = process.argv.slice(2);
 const DESK = {width: 1280, height: 900};
 const PHONE = {width: 360, height: 740};
 
@@ -46,6 +46,7 @@ async function viewerText(page) {
 }
 
 const texts = (page, selector) => page.locator(selector).allInnerTexts();
+const expandAll = (page) => page.evaluate(() => document.querySelectorAll('details.group').forEach((it) => { it.open = true; }));
 const heading = (page, name) => page.getByRole('heading', {name, exact: true}).waitFor();
 
 // Returns true if the first marker is within the visible part of the log.
@@ -84,9 +85,9 @@ const tests = {
     await heading(page, 'Request 700');
     assert.match(await page.locator('.exchange').innerText(),
       /GET http:\/\/localhost:8080\/data\n[^]*user-agent: squall[^]*Response\s+200\n[^]*content-type: application\/json[^]*"backend_id": "backend/);
-    const [sent, ended] = (await texts(page, '.marker')).map((text) => text.slice(0, 9));
+    const [sent, ended] = (await texts(page, '.marker')).map(parseFloat);
     const during = await texts(page, '.during');
-    assert.ok(during.length && during.every((line) => line.slice(0, 9) >= sent && line.slice(0, 9) <= ended), during.join('\n'));
+    assert.ok(during.length && during.every((line) => parseFloat(line) >= sent && parseFloat(line) <= ended), during.join('\n'));
     assert.ok(during.some((line) => line.includes('GET /data')), during.join('\n'));
     assert.ok(await isMarkerVisible(page));
     await page.screenshot({path: `${pictures}/exchange.png`});
@@ -122,7 +123,7 @@ const tests = {
     const count = async () => parseInt(await page.locator('.requests .count').innerText());
     await page.getByRole('button', {name: 'Search requests'}).click();
     await page.getByLabel('Served by').selectOption('backend2');
-    assert.equal(await count(), 1500);
+    assert.equal(await count(), await page.evaluate(() => runs[0].data.ok.length / 2));
     await page.locator('#request-5').click();
     await heading(page, 'Request 5');
     assert.match(await page.locator('.detail dl').innerText(), /backend\s+backend2/);
@@ -194,18 +195,25 @@ const tests = {
       assert.ok(text.includes(part), part);
     }
     await page.screenshot({path: `${pictures}/light.png`, fullPage: true});
+    await page.emulateMedia({colorScheme: 'dark'});
+    await page.screenshot({path: `${pictures}/dark.png`, fullPage: true});
+  },
+
+  async 'the first screen shows the finding, the fault and the lost writes'(page) {
+    await page.goto(pathToFileURL(lost).href);
+    assert.match(await page.locator('.finding').innerText(), /^redis acknowledges a write before it stores it[^]*redis killed/);
+    const point = await whereIs(page, await page.evaluate(() => runs[0].data.anomaly), 0);
+    assert.ok(await inkAt(page, point) > 0 && point.top + point.y < DESK.height, JSON.stringify(point));
     // The README's screenshot, cropped below the charts.
     const {y, height} = await page.locator('.charts').boundingBox();
     await page.screenshot({path: `${pictures}/picture.png`, fullPage: true, clip: {x: 0, y: 0, width: DESK.width, height: y + height + 16}});
-    await page.emulateMedia({colorScheme: 'dark'});
-    await page.screenshot({path: `${pictures}/dark.png`, fullPage: true});
   },
 
   async 'the request rate chart has a tooltip'(page) {
     await page.locator('.served').first().scrollIntoViewIfNeeded();
     const plot = await page.locator('.served .plot').first().boundingBox();
     await page.mouse.move(plot.x + plot.width / 2, plot.y + plot.height / 2);
-    assert.match(await page.locator('.tip').innerText(), /^00:\d\d\.\d to 00:\d\d\.\d\s+backend1: 25\/s\s+backend2: 25\/s/);
+    assert.match(await page.locator('.tip').innerText(), /^\d+\.\d s to \d+\.\d s\s+backend1: 25\/s\s+backend2: 25\/s/);
   },
 
   async 'a click on a fault zooms, and a button shows the whole run again'(page) {
@@ -230,10 +238,10 @@ const tests = {
     const here = page.locator('dialog .marker');
     await here.waitFor();
     assert.match(await page.locator('dialog').innerText(), /^Log of haproxy\s[^]*postgres_front postgres_back/);
-    const [, time] = page.url().match(/#t=(00:3\d\.\d{3})&log=haproxy$/);
+    const [, time] = page.url().match(/#t=(3\d\.\d{3})&log=haproxy$/);
     assert.ok((await here.innerText()).startsWith(time));
     const before = await here.evaluate((mark) => mark.previousSibling.textContent);
-    assert.ok(before.slice(0, 9) <= time && before.slice(0, 5) === time.slice(0, 5), before);
+    assert.ok(parseFloat(before) <= Number(time) && parseFloat(before) > Number(time) - 1, before);
     assert.ok(await isMarkerVisible(page));
     await page.screenshot({path: `${pictures}/log.png`});
     await page.keyboard.press('Escape');
@@ -245,7 +253,7 @@ const tests = {
 
   async 'a link with a time zooms to it'(page) {
     await page.goto('about:blank');
-    await page.goto(`${pathToFileURL(passed).href}#t=00:27`);
+    await page.goto(`${pathToFileURL(passed).href}#t=27`);
     const [from, to] = await page.evaluate(() => [...rendered.values()][0].shown);
     assert.ok(from > 15000 && from < 27000 && to > 27000 && to < 40000, `${from} to ${to}`);
     const {y} = await page.locator('.charts').boundingBox();
@@ -270,8 +278,9 @@ const tests = {
     const seed = await link.innerText();
     await link.click();
     assert.match(await page.locator('article:visible').innerText(), new RegExp(`: ${seed}\\s+✗ failed`));
+    await expandAll(page);
     await page.locator('article:visible a[href*="&t="]').first().click();
-    assert.match(page.url(), /#run-1&t=00:\d\d\.\d{3}$/);
+    assert.match(page.url(), /#run-1&t=[\d.]+$/);
     assert.equal(await page.locator('article:visible').count(), 1);
   },
 
@@ -283,6 +292,7 @@ const tests = {
     assert.ok(await top('.checks') < PHONE.height, 'in the first window');
     assert.ok(await inkAt(page, await whereIs(page, 'ok', 500)) > 0, 'the charts follow');
     await page.screenshot({path: `${pictures}/phone.png`, fullPage: true});
+    await expandAll(page);
     await page.locator('a[href^="#request"]').first().click();
     await viewerText(page);
     assert.equal(await sideways(page), 0);
@@ -314,6 +324,7 @@ const tests = {
   async 'a violation links to the log, and an operation has no trace'(page) {
     await page.goto(pathToFileURL(workload).href);
     await page.screenshot({path: `${pictures}/workload.png`, fullPage: true});
+    await expandAll(page);
     await page.locator('.violation', {hasText: 'every order is paid'}).getByText('open the log').click();
     await page.getByText('charging order 17').waitFor();
     await page.keyboard.press('Escape');

@@ -5,7 +5,7 @@
 #     sim/report/tests/page/run.sh --picture    also regenerates docs/src/report.png for the README
 #
 # Requires `cargo build --bin squall --features all` (or SQUALL=FILE) and these Debian packages:
-#     apt-get install --no-install-recommends chromium nodejs npm
+#     apt-get install --no-install-recommends chromium nodejs npm python3 redis-server
 # Installs playwright-core from npm into target/page. Pages and screenshots go to target/page/report.
 #
 # Environment: SQUALL, CHROMIUM (default: /usr/bin/chromium)
@@ -24,7 +24,7 @@ missing() {
 }
 
 [ -x "$squall" ] || missing "no $squall: cargo build --bin squall --features all"
-for program in node npm "${CHROMIUM:-/usr/bin/chromium}"; do
+for program in node npm python3 redis-server "${CHROMIUM:-/usr/bin/chromium}"; do
     command -v "$program" >/dev/null || missing "no $program"
 done
 mkdir -p "$work/report"
@@ -63,5 +63,22 @@ fs.writeFileSync(1, JSON.stringify(record));' <"$reports/run.json" >"$reports/ho
 "$squall" sweep "$system/shrunk-restless.yaml" --seeds 1 --html "$reports/swept.html" >/dev/null 2>&1 || [ $? -eq 1 ]
 "$squall" report sim/report/tests/it/workload.json --html "$reports/workload.html"
 
-NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload,hostile}.html
+# Redis loses writes without its append-only file.
+mkdir -p "$work/shop"
+cp sim/cli/tests/orders/app.py "$work/shop"
+cat >"$work/shop/compose.yaml" <<'EOF'
+services:
+  api:
+    image: python:3.11-slim
+    x-squall: {use: installed}
+    command: python3 /app.py api
+    environment: {BUG: none}
+    ports: ["8000:8000"]
+    volumes: ["./app.py:/app.py:ro"]
+    depends_on: [redis]
+  redis: {image: "redis:7", x-squall: {use: installed}, command: redis-server}
+EOF
+(cd "$work/shop" && "$squall" run . --experiment 'kill redis' --html ../report/lost.html >/dev/null 2>&1) || [ $? -eq 1 ]
+
+NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload,hostile,lost}.html
 [ "${1:-}" != --picture ] || cp "$reports/picture.png" docs/src/report.png

@@ -1,0 +1,147 @@
+//! End-to-end tests of experiments: their report, their findings, and the bugs that the default ones find.
+
+use std::io::{BufRead, BufReader, Read};
+use std::path::PathBuf;
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::common::{
+    assert_contains, command, directory_with, edit, expect_error, expect_status, nginx_directory,
+    out, out_json, read, run, squall, unwrapped,
+};
+
+const SCENARIO: &str = "scenario: s
+system: {compose: docker-compose.yml}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+phases:
+  - {phase: warm-up, for: 1s}
+  - {experiment: calm, for: 1s}
+  - {experiment: pause, for: 6s, steps: [{pause: web, for: 5s}]}
+  - {experiment: kill, for: 3s, steps: [{kill: web, for: 2s}], expect: {success: 100%}}
+  - {experiment: idle partition, for: 2s, load: off, steps: [{partition: web, for: 1s}]}
+  - {experiment: restart, for: 1s, steps: [{restart: web}]}
+allow_ineffective_faults: true
+";
+
+fn sorted_lines(text: &str) -> Vec<&str> {
+    let mut lines = Vec::from_iter(text.lines().filter(|line| !line.starts_with("failed: ")));
+    lines.sort_unstable();
+    lines
+}
+
+#[test]
+fn each_experiment_has_a_line_and_a_failure_replays_alone() {
+    let project = nginx_directory("experiments", &[("s.yaml", SCENARIO)]);
+    let text = run(&project, "run s.yaml --jobs 1 --junit j.xml --record r.json", 1);
+    let parts = [
+        "ok calm FAIL kill success was ",
+        "ok restart",
+        "slow pause requests wait up to ",
+        "skip idle partition",
+        "replay: squall run squall/findings/s-kill.yaml failed: 1 finding in 5 experiments",
+    ];
+    assert_contains(&unwrapped(&text), &parts);
+    assert!(text.lines().count() <= 5 + 20, "{text}");
+    assert_eq!(sorted_lines(&text), sorted_lines(&run(&project, "run s.yaml --jobs 3", 1)));
+    assert_contains(&read(&project, "j.xml"), &["name=\"restart\"/>", "name=\"kill\">"]);
+    expect_status(&project, "replay r.json", 1);
+
+    let replay = expect_status(&project, "run squall/findings/s-kill.yaml --format json", 1);
+    assert_eq!(out_json(&replay)["experiments"].as_array().unwrap().len(), 1);
+    expect_status(&project, "run s.yaml --experiment restart", 0);
+    expect_error(&project, "run s.yaml --experiment kil", &["did you mean `kill`?"]);
+
+    edit(&project, "s.yaml", ", expect: {success: 100%}", "");
+    let text = run(&project, "run s.yaml", 0);
+    assert!(text.lines().count() <= 5 + 8 && text.contains("passed: 5 experiments"), "{text}");
+    edit(&project, "s.yaml", "{experiment: restart", "{phase: restart");
+    expect_error(&project, "run s.yaml", &["a phase cannot follow an experiment"]);
+}
+
+#[test]
+fn interrupt_prints_the_results_so_far() {
+    let scenario =
+        SCENARIO.replace("experiment: restart, for: 1s", "experiment: restart, for: 100h");
+    let project = nginx_directory("experiments-interrupt", &[("s.yaml", &scenario)]);
+    let mut child = command(&project, &["run", "s.yaml", "--jobs", "1"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let (mut stdout, mut text) = (BufReader::new(child.stdout.take().unwrap()), String::new());
+    while !text.contains("FAIL") {
+        assert_ne!(stdout.read_line(&mut text).unwrap(), 0, "{text}");
+    }
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    stdout.read_to_string(&mut text).unwrap();
+    assert_eq!(child.wait().unwrap().code(), Some(1));
+    assert_contains(&text, &["web killed", "failed: 1 finding in 2 of 5 experiments"]);
+}
+
+#[test]
+fn sweep_explores_a_project_without_a_scenario() {
+    let project = nginx_directory("experiments-explore", &[]);
+    expect_status(&project, "sweep . --explore --seeds 0..2", 0);
+    let text = run(&project, "init . --explore --seed 1", 0);
+    assert!(text.contains("phase: random faults") && !text.contains("experiment:"), "{text}");
+}
+
+fn project(bug: &str) -> PathBuf {
+    let compose = format!(
+        "services:
+  backend: {{image: nginx, x-squall: {{use: emulator}}}}
+  api: {{image: 'python:3.11-slim', x-squall: {{use: installed}}, command: python3 -S /app.py, init: true,
+    volumes: ['./app.py:/app.py:ro'], environment: {{BUG: {bug}}}, ports: ['8000:8000']}}"
+    );
+    let files = [("compose.yaml", &*compose), ("app.py", include_str!("../experiments/app.py"))];
+    directory_with(&format!("experiments-{bug}"), &files)
+}
+
+/// Asserts that a default experiment finds a bug of `app.py`, and passes once that is fixed.
+fn assert_finds(bug: &str, experiment: &str, options: &[&str], parts: &[&str]) {
+    let (project, args) =
+        (project(bug), [&["run", ".", "--experiment", experiment], options].concat());
+    let failed = squall(&project, &args);
+    assert_contains(
+        &unwrapped(&out(&failed)),
+        &[&[&*format!("FAIL {experiment}")], parts].concat(),
+    );
+    edit(&project, "compose.yaml", "{BUG", "{FIXED: 1, BUG");
+    let fixed = squall(&project, &args);
+    assert_eq!([failed.status.code(), fixed.status.code()], [Some(1), Some(0)], "{}", out(&fixed));
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn leak_after_a_client_hangs_up_is_found() {
+    assert_finds("hang-up", "clients hang up", &[], &["api does not recover", "no free slot"]);
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn call_to_a_third_party_without_a_timeout_is_found() {
+    assert_finds(
+        "third-party",
+        "api.example.com never responds to api",
+        &[],
+        &["api does not recover"],
+    );
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn client_that_gives_up_in_a_long_outage_is_found() {
+    assert_finds(
+        "outage",
+        "backend down for 4 min",
+        &[],
+        &["api does not reconnect to backend", "gave up"],
+    );
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn accepted_work_that_is_never_finished_is_found() {
+    let request = ["--request", r#"curl --json '{"name":"x"}' localhost:8000/"#];
+    assert_finds("job", "kill backend", &request, &["never finished"]);
+}
