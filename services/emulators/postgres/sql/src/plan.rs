@@ -37,6 +37,8 @@ pub struct StatementPlan {
     pub parameters: Vec<Ty>,
     /// Whether the plan stays valid until the schema changes.
     pub cacheable: bool,
+    /// The mode of a locking clause in the statement, such as FOR UPDATE.
+    pub row_lock: Option<LockStrength>,
 }
 
 impl StatementPlan {
@@ -78,6 +80,16 @@ impl LockStrength {
     pub fn conflicts_with(self, other: Self) -> bool {
         self as u8 + other as u8 >= 3
     }
+}
+
+/// What a locking clause does if another transaction has locked a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LockWait {
+    Block,
+    /// NOWAIT.
+    Fail,
+    /// SKIP LOCKED.
+    Skip,
 }
 
 #[derive(Clone, Debug, Default)]

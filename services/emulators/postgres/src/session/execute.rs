@@ -7,7 +7,7 @@ use rusqlite::types::{Value, ValueRef};
 use squall_postgres_sql::error::PgError;
 use squall_postgres_sql::parse::ParsedStatement;
 use squall_postgres_sql::plan::{
-    PlanKind, SequenceChange, SqlitePlan, StatementAction, StatementPlan,
+    LockStrength, PlanKind, SequenceChange, SqlitePlan, StatementAction, StatementPlan,
 };
 use squall_postgres_sql::types::TypedColumn;
 use squall_postgres_sql::{settings, translate};
@@ -51,6 +51,11 @@ impl SqlSession {
     ) -> Result<StatementResponse, SessionStop> {
         match &prepared.action {
             StatementAction::Query { plan } => {
+                if let Some(strength) = prepared.row_lock {
+                    let mode = if strength == LockStrength::Share { "SHARE" } else { "UPDATE" };
+                    self.require_writable(&format!("SELECT FOR {mode}"))?;
+                    self.start_writing();
+                }
                 let mut answer = self.run(plan, parameters, formats).await?;
                 answer.tag = format!("SELECT {}", answer.rows.count());
                 Ok(answer)

@@ -139,6 +139,7 @@ impl SqlSession {
             None => match &*self.server.parse(sql)? {
                 [] => {
                     let nothing = StatementPlan {
+                        row_lock: None,
                         action: StatementAction::NoOp(""),
                         parameters: Vec::new(),
                         cacheable: false,

@@ -20,7 +20,7 @@ async fn two() -> (Server, Client, Client) {
 }
 
 /// Asserts that a future blocks, then runs `release` and returns the future's result.
-async fn blocks_until<T>(
+pub(crate) async fn blocks_until<T>(
     waiting: impl Future<Output = Result<T, Error>>,
     release: impl AsyncFnOnce(),
 ) -> Result<T, Error> {
@@ -31,7 +31,7 @@ async fn blocks_until<T>(
     waiting.await
 }
 
-async fn end(client: &Client, how: &str) {
+pub(crate) async fn end(client: &Client, how: &str) {
     client.batch_execute(how).await.unwrap();
 }
 

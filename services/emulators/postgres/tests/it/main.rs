@@ -4,6 +4,7 @@
 mod durability;
 mod first_start;
 mod hostile;
+mod locking_clause;
 mod locks;
 mod queries;
 mod replication;

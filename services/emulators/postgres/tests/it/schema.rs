@@ -72,7 +72,7 @@ fn unsupported_statement_is_reported_with_its_line() {
         ("CREATE VIEW v AS SELECT a FROM t", "CREATE VIEW"),
         ("CREATE SCHEMA app", "CREATE SCHEMA"),
         ("SET search_path TO app", "search_path"),
-        ("INSERT INTO t SELECT a FROM t FOR UPDATE", "FOR UPDATE"),
+        ("INSERT INTO t SELECT t.a FROM t, t AS u FOR UPDATE", "FOR UPDATE"),
         ("COPY t FROM stdin;\nit's\t1\n\\.\nSELECT 1", "COPY"),
         ("\\i more.sql\nSELECT 1", "\\i"),
     ] {

@@ -74,7 +74,7 @@ async fn aborted_transaction_accepts_only_commit_or_rollback() {
     client.batch_execute("COMMIT").await.unwrap();
     assert_eq!(value(&client, "SELECT count(*) FROM t").await, "2");
     // An unsupported statement fails with 0A000 and aborts the block like any other error.
-    for sql in ["SAVEPOINT a", "SELECT * FROM t FOR UPDATE", "SET TRANSACTION READ ONLY"] {
+    for sql in ["SAVEPOINT a", "SELECT * FROM t, t AS u FOR UPDATE", "SET TRANSACTION READ ONLY"] {
         let error = client.batch_execute(&format!("BEGIN; {sql}")).await.expect_err(sql);
         assert_eq!(code(&error), "0A000", "{sql}");
         client.batch_execute("ROLLBACK").await.unwrap();

@@ -30,7 +30,7 @@ use sqlparser::tokenizer::Location;
 use crate::error::{PgError, Result, bail, pg_error};
 use crate::no_op::MissedEffect;
 use crate::parse::{self, ParsedStatement, StatementForm};
-use crate::plan::{PlanKind, SqlitePlan, StatementAction, StatementPlan};
+use crate::plan::{LockStrength, PlanKind, SqlitePlan, StatementAction, StatementPlan};
 use crate::tables::{TableColumn, TableSchema, quote};
 use crate::types::{Ty, TypedColumn};
 use crate::value::cast::{CastContext, allowed, cast};
@@ -77,6 +77,7 @@ pub fn prepare(
         parameters,
         scopes: Vec::new(),
         cacheable: true,
+        row_lock: None,
         aggregate_seen: false,
         group_exempt: Vec::new(),
     };
@@ -85,6 +86,7 @@ pub fn prepare(
         action,
         parameters: translator.parameters.into_iter().map(|ty| ty.unwrap_or(Ty::Text)).collect(),
         cacheable: translator.cacheable,
+        row_lock: translator.row_lock,
     })
 }
 
@@ -197,6 +199,7 @@ struct Translator<'a> {
     parameters: Vec<Option<Ty>>,
     scopes: Vec<QueryScope>,
     cacheable: bool,
+    row_lock: Option<LockStrength>,
     aggregate_seen: bool,
     /// SQL of the aggregates and subqueries seen so far. Columns inside them need not appear in
     /// GROUP BY.

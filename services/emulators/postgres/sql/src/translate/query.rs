@@ -5,10 +5,12 @@
 //! | [`select`], [`group`] | a SELECT and its GROUP BY |
 //! | [`values`] | VALUES |
 //! | [`order`] | ORDER BY |
+//! | [`lock`] | FOR UPDATE and FOR SHARE |
 //!
 //! Out of scope: WITH, and set operations such as UNION.
 
 mod group;
+mod lock;
 mod order;
 mod select;
 mod values;
@@ -40,7 +42,6 @@ impl Translator<'_> {
         reject_if(query.for_clause.is_some(), "FOR XML or FOR JSON")?;
         reject_if(!query.pipe_operators.is_empty(), "a pipe operator")?;
         reject_if(query.settings.is_some() || query.format_clause.is_some(), "SETTINGS or FORMAT")?;
-        reject_if(!query.locks.is_empty(), "FOR UPDATE or FOR SHARE")?;
         reject_if(query.with.is_some(), "WITH")?;
         let terms: &[OrderByExpr] = match &query.order_by {
             None => &[],
@@ -52,7 +53,8 @@ impl Translator<'_> {
         let is_select = matches!(query.body.as_ref(), SetExpr::Select(_));
         reject_if(!is_select && !terms.is_empty(), "ORDER BY of anything but a SELECT")?;
         let (mut sql, columns) = match query.body.as_ref() {
-            SetExpr::Select(select) => self.select(select, terms)?,
+            _ if !query.locks.is_empty() => self.locking_select(query, terms)?,
+            SetExpr::Select(select) => self.select(select, terms, None)?,
             SetExpr::Query(inner) => self.query(inner)?,
             SetExpr::Values(values) => self.values(values)?,
             SetExpr::SetOperation { op, .. } => return Err(PgError::unsupported(op)),

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use squall_postgres_sql::error::PgError;
 
+use super::locks::{LockClaim, SharedLocks, Xid};
 use crate::shared::{ReplicationSlot, SharedServerState};
 
 /// The attributes of a session that never change.
@@ -65,6 +66,10 @@ pub struct StatementContext {
     pub last_sequence: Option<String>,
     /// The error that a function raised, with the SQLSTATE that SQLite's error cannot carry.
     pub error: Option<PgError>,
+    /// The lock table, and the transaction that runs the statement if it has an ID.
+    pub(crate) locks: Option<(SharedLocks, Xid)>,
+    /// The lock for which a function has aborted the statement.
+    pub(crate) blocked_by: Option<LockClaim>,
 }
 
 impl StatementContext {
@@ -80,6 +85,8 @@ impl StatementContext {
             sequences: BTreeMap::new(),
             last_sequence: None,
             error: None,
+            locks: None,
+            blocked_by: None,
         }
     }
 }

@@ -169,6 +169,7 @@ impl PgDatabase {
     ) -> Result<StatementRun> {
         let mut inner = lock(&self.inner);
         let run = |store: &mut SqliteStore| run_on(store, plan, parameters, formats);
+        context.locks = side.transaction().map(|xid| (self.locks.clone(), xid));
         match (side, plan.kind) {
             (RowVisibility::Open(xid), PlanKind::Schema) => inner.run_schema(xid, plan, context),
             (RowVisibility::Open(xid), PlanKind::Write) => inner.write(xid, context, run),
@@ -273,7 +274,14 @@ impl DatabaseStores {
         context: &mut StatementContext,
         run: impl FnOnce(&mut SqliteStore) -> Result<StatementOutcome>,
     ) -> Result<StatementRun> {
+        if side.transaction().is_some() && self.open.len() > 1 {
+            // A locking clause must see the locks that a sole writer has deferred.
+            self.lock_active()?;
+        }
         let (result, after) = self.rows(side)?.with(context.clone(), run);
+        if let Some(claim) = after.blocked_by {
+            return Ok(StatementRun::Blocked(claim));
+        }
         *context = after;
         result.map(StatementRun::Done)
     }
@@ -292,10 +300,14 @@ impl DatabaseStores {
         }
         let (result, after) = self.working.with(context.clone(), run);
         if !is_alone {
-            if result.is_err() {
+            let blocked_by = if result.is_err() {
                 // SQLite has rolled the statement back.
                 self.working.take_touched();
-            } else if let Some(claim) = self.lock_statement(xid)? {
+                after.blocked_by.clone()
+            } else {
+                self.lock_statement(xid)?
+            };
+            if let Some(claim) = blocked_by {
                 // The statement will be retried, so keep only its non-transactional effects.
                 context.requests.sequences_moved.extend(after.requests.sequences_moved);
                 return Ok(StatementRun::Blocked(claim));

@@ -1,7 +1,9 @@
 //! Translates one SELECT: the select list, WHERE and HAVING.
 
 use itertools::Itertools as _;
-use sqlparser::ast::{Distinct, OrderByExpr, Select, SelectItem, SelectItemQualifiedWildcardKind};
+use sqlparser::ast::{
+    Distinct, LockType, OrderByExpr, Select, SelectItem, SelectItemQualifiedWildcardKind,
+};
 
 use super::{TranslatedQuery, numbered};
 use crate::error::{PgError, Result, bail, pg_error};
@@ -12,10 +14,12 @@ use crate::translate::{
 };
 
 impl Translator<'_> {
+    /// `lock` is the type of a locking clause, and the text that it appends to the select list.
     pub(super) fn select(
         &mut self,
         select: &Select,
         order: &[OrderByExpr],
+        lock: Option<(LockType, &str)>,
     ) -> Result<TranslatedQuery> {
         reject_if(select.into.is_some(), "SELECT INTO")?;
         reject_if(select.top.is_some(), "TOP")?;
@@ -31,7 +35,7 @@ impl Translator<'_> {
             Some(Distinct::On(_)) => bail!(unsupported: "DISTINCT ON"),
         };
         self.within(QueryScope::default(), |inside| {
-            inside.select_in_scope(select, is_distinct, order)
+            inside.select_in_scope(select, is_distinct, order, lock)
         })
     }
 
@@ -40,6 +44,7 @@ impl Translator<'_> {
         select: &Select,
         is_distinct: bool,
         order: &[OrderByExpr],
+        lock: Option<(LockType, &str)>,
     ) -> Result<TranslatedQuery> {
         let from = self.from(&select.from)?;
         let mut filter = String::new();
@@ -79,6 +84,18 @@ impl Translator<'_> {
         if !order.is_empty() {
             rest.push(' ');
             rest.push_str(&self.order_terms(order, &outputs, is_distinct)?);
+        }
+        if let Some((lock_type, row)) = lock {
+            let conflicts = [
+                (is_distinct, "DISTINCT clause"),
+                (!groups.is_empty(), "GROUP BY clause"),
+                (select.having.is_some(), "HAVING clause"),
+                (self.aggregate_seen, "aggregate functions"),
+            ];
+            if let Some((_, what)) = conflicts.into_iter().find(|it| it.0) {
+                bail!("0A000": "FOR {lock_type} is not allowed with {what}");
+            }
+            list.push_str(row);
         }
         if self.aggregate_seen || !groups.is_empty() || select.having.is_some() {
             let shown = outputs.iter().map(|(typed, _)| typed.sql.as_str());
