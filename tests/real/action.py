@@ -74,7 +74,7 @@ def files(directory):
 def check_run(action, runner):
     assert action({"scenario": "shop", "options": "--seed 7"}) == (0, [])
     assert files(runner / "squall-reports") == {"run.html", "junit.xml", "run.json"}
-    assert "without api-1" in (runner / "GITHUB_STEP_SUMMARY").read_text()
+    assert "kill api-1" in (runner / "GITHUB_STEP_SUMMARY").read_text()
 
     (runner / "workspace/shop/a,b.yaml").write_text(FAILING_SCENARIO)
     status, annotations = action({"scenario": "shop/a,b.yaml"})

@@ -47,11 +47,11 @@ PROJECTS = {
     "correct": Project(),
     "correct-worker": Project("queue-idempotent", backend="worker"),
     "correct-proxy": Project(proxy="error timeout"),
-    "ack-first": Project("ack-first", ("api acknowledges a write before it sends it to redis", "FAIL kill api")),
-    "swallow": Project("swallow", ("api acknowledges a write before it sends it to redis", "FAIL kill redis")),
+    "ack-first": Project("ack-first", ("api acknowledges a write that it never sends to redis", "FAIL kill api")),
+    "swallow": Project("swallow", ("api acknowledges a write that it never sends to redis", "FAIL kill redis")),
     "lost-update": Project("lost-update", ("FAIL no faults, 4 concurrent", "overwrite each other's writes in redis"), seeds=(1, 2, 3)),
-    "queue-pop": Project("queue-pop", ("worker takes an item from redis and can lose it", "FAIL kill worker"), "worker"),
-    "accepted": Project("queue-pop", ("worker takes an item from redis",), "worker", has_openapi=False, status=202),
+    "queue-pop": Project("queue-pop", ("worker loses an item that it received from redis", "FAIL kill worker"), "worker"),
+    "accepted": Project("queue-pop", ("worker loses an item",), "worker", has_openapi=False, status=202),
     "queue-redeliver": Project("queue-redeliver", ("duplicated", "repeats a write"), "worker"),
     "retry": Project("retry", ("api repeats a write, and ledger applies it again", "FAIL partition"), "ledger"),
     "reset-retry": Project("reset-retry", ("duplicated", "api repeats a write"), seeds=(1, 2, 3)),
@@ -61,7 +61,7 @@ PROJECTS = {
     "everysec": Project(report=("FAIL power loss of redis", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3)),
     "no-fsync": Project("file", ("wrote it to /data/orders", "FAIL power loss of api"), seeds=(1, 2, 3)),
     "no-volume": Project(report=("redis loses its data when its container is replaced", "keep /data"), has_volume=False),
-    "no-openapi": Project("swallow", ("api acknowledges a write before",), has_openapi=False),
+    "no-openapi": Project("swallow", ("api acknowledges a write that it never sends",), has_openapi=False),
 }
 
 

@@ -32,6 +32,10 @@ impl Default for BalancedAfterRecovery {
 impl InvariantCheck for BalancedAfterRecovery {
     const NAME: &str = "balanced-after-recovery";
 
+    fn recovery_time(&self) -> Option<Time> {
+        Some(self.within)
+    }
+
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         requests::check_recovery(run, self.within, |from_us| self.check_from(run, from_us))
     }

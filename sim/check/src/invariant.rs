@@ -40,6 +40,12 @@ pub trait InvariantCheck:
         None
     }
 
+    /// Returns `Some` if the invariant checks only the requests that are sent this long after the last
+    /// fault or repair.
+    fn recovery_time(&self) -> Option<Time> {
+        None
+    }
+
     /// Validates the clients and phases that the invariant needs, and fills in defaults that depend
     /// on them.
     fn bind(&mut self, _: &mut InvariantRequirements<'_>) {}
@@ -69,6 +75,11 @@ impl Invariant {
     /// See [`InvariantCheck::final_reads`].
     pub fn final_reads(&self) -> Option<FinalReads> {
         self.0.final_reads()
+    }
+
+    /// See [`InvariantCheck::recovery_time`].
+    pub fn recovery_time(&self) -> Option<Time> {
+        self.0.recovery_time()
     }
 
     /// Fills in defaults that depend on the scenario, and reports missing clients and phases.
@@ -147,6 +158,7 @@ pub(crate) trait DynInvariant: Any + Debug + Send + Sync {
     fn name(&self) -> &'static str;
     fn checks_history(&self) -> bool;
     fn final_reads(&self) -> Option<FinalReads>;
+    fn recovery_time(&self) -> Option<Time>;
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
     fn bind(&mut self, requirements: &mut InvariantRequirements<'_>);
     fn changed_parameters(&self) -> YamlNode;
@@ -166,6 +178,10 @@ impl<T: InvariantCheck> DynInvariant for T {
 
     fn final_reads(&self) -> Option<FinalReads> {
         InvariantCheck::final_reads(self)
+    }
+
+    fn recovery_time(&self) -> Option<Time> {
+        InvariantCheck::recovery_time(self)
     }
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {

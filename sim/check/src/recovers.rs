@@ -28,6 +28,10 @@ impl Default for Recovers {
 impl InvariantCheck for Recovers {
     const NAME: &str = "recovers";
 
+    fn recovery_time(&self) -> Option<Time> {
+        Some(self.within)
+    }
+
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         requests::check_recovery(run, self.within, |from_us| Ok(check_from(run, from_us)))
     }
@@ -36,19 +40,19 @@ impl InvariantCheck for Recovers {
 fn check_from(run: &CheckedRun<'_>, from_us: u64) -> InvariantResult {
     let later = run.requests.iter().filter(|one| one.sent_us >= from_us && !run.is_ignored(one));
     let from = seconds(from_us);
-    let InvariantResult { passed, detail, .. } =
-        requests::check_requests(later, |one| !one.is_ok(), "successful");
+    let result = requests::check_requests(later, |one| !one.is_ok(), "successful");
+    let passed = result.passed;
     match stuck(run, from_us).filter(|one| !run.is_ignored(one)) {
         Some(stuck) if passed != Some(false) => InvariantResult::fail(format!(
             "{} sent nothing after {from}: it was still blocked on a request sent at {}, which ended with {}",
             stuck.client,
             seconds(stuck.sent_us),
             stuck.outcome
-        )),
+        )).first_violation(stuck),
         _ if passed.is_none() => InvariantResult::inconclusive(format!(
             "no request was sent after {from}; lengthen the last phase, or reduce `within`"
         )),
-        _ => InvariantResult::new(passed, format!("from {from} on: {detail}")),
+        _ => InvariantResult { detail: format!("from {from} on: {}", result.detail), ..result },
     }
 }
 
@@ -82,7 +86,11 @@ mod tests {
     fn fails_on_failure_after_the_deadline() {
         let mut record = record(vec![ok(0), ok(22), fails(23)]);
         record.events = vec![fault(10), repair(20)];
-        assert_eq!(evaluate(&Recovers { within: WITHIN.into() }, &record).passed, Some(false));
+        let result = evaluate(&Recovers { within: WITHIN.into() }, &record);
+        assert_eq!(
+            (result.passed, result.first.map(|it| it.sent_us)),
+            (Some(false), Some(23_000_000))
+        );
     }
 
     #[test]

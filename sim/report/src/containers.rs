@@ -31,7 +31,7 @@ pub(crate) fn lines(containers: &[ContainerInfo]) -> Vec<String> {
 }
 
 /// Groups container names by description, without duplicates.
-pub(crate) fn group_by_description(
+fn group_by_description(
     containers: &[ContainerInfo],
     describe: fn(&ContainerInfo) -> String,
 ) -> Vec<(Vec<&str>, String)> {

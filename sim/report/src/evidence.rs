@@ -11,7 +11,7 @@ use crate::time::{clock, column, span};
 use crate::{operation, values};
 use squall_record::untrusted::one_line;
 
-/// Number of lines of each part of the evidence in a report that is not limited to one screen.
+/// Number of lines of each part of the evidence in a verbose report.
 pub(crate) const LINES_MAX: usize = 100;
 
 /// Maximum length of a line, in characters.

@@ -4,16 +4,13 @@ use std::collections::BTreeSet;
 
 use squall_record::untrusted::one_line;
 use squall_record::{
-    Event, Invariant, Name, RequestRecord, RunRecord, Signature, TimedEvent, ValueTrace,
+    Event, HttpResult, Invariant, Name, RequestRecord, RunRecord, Signature, TimedEvent, ValueTrace,
 };
 
 use crate::evidence::{self, LINE_CHARS_MAX};
 use crate::failing_service::{FailingService, LastContacts};
 use crate::time::{clock, column};
-use crate::{dump, values};
-
-/// Maximum number of explanations of a run.
-const EXPLANATIONS_MAX: usize = 3;
+use crate::{dump, reasons, values};
 
 /// Maximum number of lines of each part of the evidence.
 const STEPS_MAX: usize = 3;
@@ -27,7 +24,7 @@ pub(crate) struct Explanation {
     pub(crate) key: String,
     pub(crate) title: String,
     pub(crate) lines: Vec<String>,
-    /// Whether it only shows that a request failed, and no cause.
+    /// Whether it only shows the faults and a failed request, and no cause.
     pub(crate) is_generic: bool,
 }
 
@@ -40,10 +37,11 @@ impl Explanation {
         let mut all = Vec::from_iter(all.filter(|it| {
             !it.lines.is_empty() && keys.insert(it.key.clone()) && evidence.insert(it.lines.clone())
         }));
-        if !all.iter().all(|it| it.is_generic) {
+        if all.iter().all(|it| it.is_generic) {
+            all.truncate(1);
+        } else {
             all.retain(|it| !it.is_generic);
         }
-        all.truncate(EXPLANATIONS_MAX);
         all
     }
 
@@ -69,7 +67,10 @@ impl Explanation {
                 phase.iter().flat_map(|it| record.phase_requests(it)).map(|it| it.1).collect()
             }
         };
-        match (requests.into_iter().rfind(|it| !it.is_ok() && !it.is_reported()), check) {
+        let failed = requests.into_iter().filter(|it| !it.is_ok() && !it.is_reported());
+        // A client may ignore a status such as 404.
+        let failed = failed.max_by_key(|it| !matches!(it.outcome, HttpResult::Status(400..500)));
+        match (failed, check) {
             _ if !traces.is_empty() => {
                 traces.into_iter().map(|it| Self::of_value(record, it)).collect()
             }
@@ -77,7 +78,11 @@ impl Explanation {
             (None, Some(check)) => {
                 vec![Self { key: failure.to_string(), ..Self::of_check(record, check, at_us) }]
             }
-            (None, None) => Vec::new(),
+            (None, None) => {
+                let steps = last_steps(record, at_us).into_iter().map(describe);
+                let (title, lines) = ("the last faults".to_owned(), timeline(steps.collect()));
+                vec![Self { key: failure.to_string(), title, lines, is_generic: true }]
+            }
         }
     }
 
@@ -110,7 +115,12 @@ impl Explanation {
         // The start of an HTML page does not show the error.
         let body = body.map(Name::as_str).filter(|it| !it.starts_with('<'));
         let body = one_line(body.unwrap_or_default(), QUOTE_CHARS_MAX);
-        events.push((request.ended_us(), format!("the client got {} {body}", request.outcome)));
+        let reasons = reasons::first(&record.summary).into_iter().filter(|_| body.is_empty());
+        let result = match request.outcome {
+            HttpResult::Status(status) => format!("the client got {status} {body}"),
+            ref failure => format!("a request failed: {failure} {body}"),
+        };
+        events.push((request.ended_us(), result));
         let mut own = record.requests.iter().filter(|it| it.client == request.client);
         let has_worked = own.clone().any(|it| it.is_ok() && it.sent_us < fault_us)
             || !record.summary.experiments.is_empty();
@@ -131,7 +141,12 @@ impl Explanation {
                 Some(FailingService::Other(service)) => {
                     (format!("{service} does not recover"), Some(service), None)
                 }
-                None => (format!("requests of `{}` fail", request.client), None, None),
+                None => match contacts.late_caller(request, &steps).filter(|_| has_worked) {
+                    Some((caller, target)) => {
+                        (format!("{caller} recovers long after {target}"), Some(caller), None)
+                    }
+                    None => (format!("requests of `{}` fail", request.client), None, None),
+                },
             };
         events.extend(service.iter().flat_map(|it| contacts.first_new_lines(it, fault_us)));
         // Without a lost connection, only the response distinguishes two bugs of one service.
@@ -143,7 +158,7 @@ impl Explanation {
         Self {
             key,
             title,
-            lines: timeline(events).into_iter().chain(connection).collect(),
+            lines: timeline(events).into_iter().chain(connection).chain(reasons).collect(),
             is_generic: service.is_none(),
         }
     }
@@ -169,15 +184,15 @@ impl Explanation {
         if !check.anomalies.is_empty() {
             lines.insert(0, one_line(&check.detail, LINE_CHARS_MAX));
         }
-        let mut steps = last_steps(record, at_us);
-        steps.retain(|_| !lines.is_empty() || check.property.is_some());
-        lines.splice(0..0, timeline(steps.iter().map(|it| describe(it)).collect()));
+        let is_generic = lines.is_empty() && check.property.is_none();
+        lines.splice(0..0, timeline(last_steps(record, at_us).into_iter().map(describe).collect()));
         let container = example.map(|it| format!(" in {}", it.container)).unwrap_or_default();
-        let title = one_line(
-            &format!("{} failed{container} at {}", check.name, clock(at_us)),
-            LINE_CHARS_MAX,
-        );
-        Self { key: title.clone(), title, lines, is_generic: false }
+        let title = match check.anomalies[..] {
+            [] => format!("{} failed{container} at {}", check.name, clock(at_us)),
+            _ => format!("the first anomaly is at {}", clock(at_us)),
+        };
+        let title = one_line(&title, LINE_CHARS_MAX);
+        Self { key: title.clone(), title, lines, is_generic }
     }
 }
 

@@ -65,9 +65,7 @@ impl<'a> LastContacts<'a> {
             path.extend(peers);
             index += 1;
         }
-        let targets =
-            steps.iter().flat_map(|it| it.targets.iter().chain(&it.peers).chain([&it.host]));
-        let targets = BTreeSet::from_iter(targets.map(|it| self.service(it)));
+        let targets = self.targets(steps);
         let services = path[1..].iter().rev().copied();
         let disconnected = services.clone().find_map(|service| {
             let peers = self.lost_peers(service, fault_us, recent_us);
@@ -84,6 +82,25 @@ impl<'a> LastContacts<'a> {
             |service: &&str| self.new_lines(service, fault_us).any(|it| it.at_us >= recent_us);
         let mut others = services.clone().filter(is_logging).chain(services);
         disconnected.or_else(|| others.next().map(FailingService::Other))
+    }
+
+    /// Returns the only service that calls a target of `steps`, and that target, if `request` failed
+    /// long after them. Contacts show no more about a system that has recovered since.
+    pub(crate) fn late_caller(
+        &self,
+        request: &RequestRecord,
+        steps: &[&'a TimedEvent],
+    ) -> Option<(&'a str, &'a str)> {
+        let (targets, last_us) = (self.targets(steps), steps.last()?.at_us);
+        let is_server =
+            |name: &str| self.at_us.keys().any(|it| it.1 == name && it.2 == ContactKind::Request);
+        let calls = self.at_us.keys().filter(|(from, to, kind)| {
+            *kind == ContactKind::Request && from != to && targets.contains(to) && is_server(from)
+        });
+        match Vec::from_iter(calls)[..] {
+            [(from, to, _)] if request.sent_us > last_us + RECENT_US => Some((from, to)),
+            _ => None,
+        }
     }
 
     /// Returns the services that `service` used at the time of a fault, and that have not responded
@@ -122,6 +139,12 @@ impl<'a> LastContacts<'a> {
 
     pub(crate) fn service(&self, host: &'a Name) -> &'a str {
         self.pods.service(host.as_str())
+    }
+
+    fn targets(&self, steps: &[&'a TimedEvent]) -> BTreeSet<&'a str> {
+        let hosts =
+            steps.iter().flat_map(|it| it.targets.iter().chain(&it.peers).chain([&it.host]));
+        hosts.map(|it| self.service(it)).collect()
     }
 
     /// Omits indented lines, which continue a message.

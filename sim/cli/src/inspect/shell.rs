@@ -23,6 +23,6 @@ pub(super) fn run(run: &PlannedRun, host: &str, at: Option<Duration>) -> Command
     let record = record.map_err(simulator_error)?;
     let width = output::width(io::stdout());
     let mut report = TextReport::with_layout(TextStdout::default(), Verbosity::Normal, width);
-    check_stdout(report.summary(&record))?;
+    check_stdout(report.record(&record))?;
     Ok(record.summary.verdict.into())
 }

@@ -95,7 +95,7 @@ fn run_names_the_hop_and_the_fault_of_a_lost_write() {
     let text = interrupt_writes("queue-pop", &["api", "worker"], "kill: worker", "run");
     let parts = [
         " acknowledged write",
-        "worker takes an item from redis and can lose it",
+        "worker loses an item that it received from redis",
         "redis → worker \"order",
         "worker killed worker never sent it to redis",
     ];
@@ -121,8 +121,10 @@ fn write_that_a_datastore_did_not_persist_is_reported_with_its_settings() {
 fn lost_update_is_explained_by_the_concurrent_request() {
     let project = orders("update", "lost-update", &["api"]);
     let run = squall(&project, &["run", ".", "--experiment", "no faults, 4 concurrent writers"]);
-    let parts =
-        ["to api overwrite each other's writes in redis", "from a concurrent request, and without"];
+    let parts = [
+        "to api overwrite each other's writes in redis",
+        "from a concurrent request; does not contain",
+    ];
     assert_contains(&crate::common::unwrapped(&out(&run)), &parts);
 }
 

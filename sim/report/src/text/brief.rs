@@ -1,5 +1,5 @@
 //! The default report: the result of each check or experiment, one explanation per distinct failure,
-//! what limits the result, and the verdict.
+//! the limitations of the run, and the verdict.
 //!
 //! Each part has its own method, so that a command can print results before it traces their causes.
 
@@ -21,6 +21,7 @@ const NAME_WIDTH_MAX: usize = 44;
 const NOTE_LINES_MAX: usize = 2;
 const EVIDENCE_LINES_MAX: usize = 12;
 
+const EXPLANATIONS_MAX: usize = 3;
 const FRAMES_MAX: usize = 8;
 const NAMES_MAX: usize = 5;
 
@@ -43,7 +44,10 @@ impl<W: Write> TextReport<W> {
     /// Writes what follows [`Self::results`]. `why` is the command that explains the failure further.
     pub fn conclusion(&mut self, record: &RunRecord, why: Option<&str>) -> io::Result<()> {
         let (summary, explanations) = (&record.summary, Explanation::all(record));
-        explanations.iter().try_for_each(|it| self.explanation(it))?;
+        explanations.iter().take(EXPLANATIONS_MAX).try_for_each(|it| self.explanation(it))?;
+        if explanations.len() > EXPLANATIONS_MAX {
+            self.dimmed_line("`--verbose` shows the evidence of the other failures")?;
+        }
         if summary.verdict != Verdict::Passed {
             if explanations.iter().all(|it| it.is_generic) {
                 self.other_evidence(record)?;
@@ -177,7 +181,7 @@ impl<W: Write> TextReport<W> {
         Ok(())
     }
 
-    /// Writes what limits the result, and then the verdict with the substitutes.
+    /// Writes the limitations of the run, and then the verdict with the substitutes.
     fn verdict(&mut self, record: &RunRecord, detail: &str) -> io::Result<()> {
         let summary = &record.summary;
         writeln!(self.out)?;
@@ -185,8 +189,8 @@ impl<W: Write> TextReport<W> {
         if summary.verdict == Verdict::Passed {
             self.note_lines(summary, NOTE_LINES_MAX)?;
         }
-        let exits = summary.exits.iter().filter(|_| summary.verdict != Verdict::Failed);
-        for line in exits.chain(&summary.computation_notes).chain(&untested(summary)) {
+        for line in summary.exits.iter().chain(&summary.computation_notes).chain(&untested(summary))
+        {
             writeln!(self.out, "  {OPEN}{}{OPEN:#}", printable(line))?;
         }
         let (style, verdict) = (verdict_style(summary.verdict), summary.verdict.as_str());

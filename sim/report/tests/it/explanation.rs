@@ -52,7 +52,7 @@ fn record(call_s: u64) -> RunRecord {
 }
 
 #[test]
-fn service_that_stays_broken_is_shown_once_with_its_response_log_and_connections() {
+fn service_that_does_not_recover_is_shown_once_with_its_response_log_and_connections() {
     let text = terminal(&record(4), Verbosity::Normal);
     let expected = "
 api does not reconnect to db
@@ -71,4 +71,17 @@ failed";
 fn service_that_has_reconnected_is_identified_by_its_new_log_lines() {
     let text = terminal(&record(60), Verbosity::Normal);
     assert!(text.contains("\napi does not recover\n") && !text.contains("api → db"), "{text}");
+}
+
+#[test]
+fn caller_that_recovers_late_is_named() {
+    let mut record = record(70);
+    record.requests.push(RequestRecord::new(
+        "load".into(),
+        70 * SECOND_US,
+        0,
+        HttpResult::Status(200),
+    ));
+    let text = terminal(&record, Verbosity::Normal);
+    assert!(text.contains("\napi recovers long after db\n"), "{text}");
 }

@@ -44,9 +44,10 @@ fn verdict_line_names_stubs_and_skipped_containers() {
 #[test]
 fn reasons_for_unexpected_responses_are_shown() {
     let mut record = crate::text::record();
+    record.summary.invariants[0].blames = vec![6];
     let reasons = vec!["POST /login: redirected to /login".to_owned()];
     record.summary.phases[0].answers.insert("unexpected response".to_owned(), reasons);
-    for text in [terminal(&record, Verbosity::Verbose), page_body(&record)] {
+    for text in [terminal(&record, Verbosity::Normal), page_body(&record)] {
         assert!(text.contains("unexpected response: POST /login: redirected to /login"), "{text}");
     }
 }

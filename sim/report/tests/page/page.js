@@ -123,7 +123,7 @@ const tests = {
     const count = async () => parseInt(await page.locator('.requests .count').innerText());
     await page.getByRole('button', {name: 'Search requests'}).click();
     await page.getByLabel('Served by').selectOption('backend2');
-    assert.equal(await count(), await page.evaluate(() => runs[0].data.ok.length / 2));
+    assert.equal(await count(), 1506);
     await page.locator('#request-5').click();
     await heading(page, 'Request 5');
     assert.match(await page.locator('.detail dl').innerText(), /backend\s+backend2/);

@@ -70,7 +70,7 @@ impl<'a> TracedValue<'a> {
             self.acknowledgement(),
         ];
         self.explain(
-            format!("{from} does not repeat a write that {to} never received"),
+            format!("{from} does not retry a write that {to} never received"),
             timeline,
             Vec::new(),
             faults,
@@ -175,7 +175,12 @@ impl<'a> TracedValue<'a> {
         }
         let (mut notes, has_no_fault) = (Vec::new(), faults.is_empty());
         // Without a read, the value may have been overwritten before a fault that preserves files.
-        if is_stored && !last.is_read && !faults.iter().any(|fault| may_discard_files(fault)) {
+        let is_lost = context.kind == AnomalyKind::Lost;
+        if is_lost
+            && is_stored
+            && !last.is_read
+            && !faults.iter().any(|fault| may_discard_files(fault))
+        {
             let hint = faults.first().map_or(String::new(), |fault| {
                 format!(
                     ", or not recovered after {} at {}",
@@ -189,6 +194,7 @@ impl<'a> TracedValue<'a> {
         if let Some(exit) = exit.filter(|_| faults.is_empty()) {
             timeline.push((exit.at_us, format!("{name} exited with status {}", exit.status)));
         } else if has_no_fault
+            && is_lost
             && next.is_none()
             && hidden.is_empty()
             && let Some(explanation) = self.overwritten_in(host, context.concurrent)
@@ -210,7 +216,9 @@ impl<'a> TracedValue<'a> {
         let has = |is_kind: &dyn Fn(&Fault) -> bool| {
             own.iter().any(|it| it.event.event.fault().is_some_and(is_kind))
         };
-        let title = if !hidden.is_empty() {
+        let title = if !is_lost && next.is_none() {
+            format!("an unfinished item was last passed to {service}")
+        } else if !hidden.is_empty() {
             notes.push(format!(
                 "{name} may have sent it to {}, where TLS, compression or a binary encoding would hide it",
                 Vec::from_iter(hidden).join(" or ")
@@ -218,11 +226,14 @@ impl<'a> TracedValue<'a> {
             format!("a missing write was last seen in {service}")
         } else if let Some(next) = next {
             let to = self.service(&next.to);
-            notes.push(format!("{name} never sent it to {to}"));
             if last.is_request {
-                format!("{service} acknowledges a write before it sends it to {to}")
+                format!("{service} acknowledges a write that it never sends to {to}")
             } else {
-                format!("{service} takes an item from {} and can lose it", self.service(&last.from))
+                notes.push(format!("{name} never sent it to {to}"));
+                format!(
+                    "{service} loses an item that it received from {}",
+                    self.service(&last.from)
+                )
             }
         } else if has(&Fault::replaces_container) {
             let directory = file.and_then(|it| Some(it.path.rsplit_once('/')?.0));
@@ -280,7 +291,7 @@ impl<'a> TracedValue<'a> {
             (
                 hop.sent_us,
                 format!(
-                    "{}, from a concurrent request, and without {}",
+                    "{}, from a concurrent request; does not contain {}",
                     other.describe(hop),
                     self.text
                 ),

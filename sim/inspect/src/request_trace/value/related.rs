@@ -16,7 +16,8 @@ pub(super) struct RelatedWrites {
     pub(super) control: Option<usize>,
     /// The acknowledged writes that overlap the anomalous one.
     pub(super) concurrent: Vec<usize>,
-    /// Whether all later writes have the anomaly too, including some that follow the last fault.
+    /// Whether the system has stopped processing writes: all later ones have the anomaly too, including
+    /// some that follow the last fault.
     pub(super) has_stopped: bool,
 }
 
