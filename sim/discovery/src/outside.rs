@@ -24,7 +24,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(250);
 const TICK: Duration = Duration::from_millis(1);
 
 /// How long a third party does not respond to new connections.
-const SILENCE: Duration = Duration::from_secs(6);
+const UNRESPONSIVE_DURATION: Duration = Duration::from_secs(6);
 
 impl ExperimentPlanner<'_> {
     /// Resets the connections of the clients while their requests are at all stages of processing.
@@ -70,9 +70,12 @@ impl ExperimentPlanner<'_> {
             let steps = vec![on_hosts(
                 HostFault::Dns(vec![rule]),
                 slice::from_ref(&unit.name),
-                Some(SILENCE),
+                Some(UNRESPONSIVE_DURATION),
             )];
-            Some(ScenarioPhase { steps, ..experiment(&name, PhaseLength::For(SILENCE)) })
+            Some(ScenarioPhase {
+                steps,
+                ..experiment(&name, PhaseLength::For(UNRESPONSIVE_DURATION))
+            })
         });
         experiments.collect()
     }

@@ -51,7 +51,7 @@ impl StartupRace {
     pub fn report(&self, discovery: &mut Discovery) {
         let services = Vec::from_iter(self.services.iter().map(String::as_str)).join(", ");
         discovery.notes.push(format!(
-            "Startup race: {services} failed to connect to a dependency and did not retry, so it starts {} s later here.",
+            "Startup race: {services} failed to connect to a dependency and did not retry, so Squall delays the start by {} s.",
             DELAY.as_secs()
         ));
     }

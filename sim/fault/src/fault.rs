@@ -69,7 +69,7 @@ impl Fault {
         }
     }
 
-    /// Returns true if the fault discards the files of a container that are not in a lasting volume.
+    /// Returns true if the fault discards the files of a container that are not in a persistent volume.
     pub fn replaces_container(&self) -> bool {
         matches!(
             self,

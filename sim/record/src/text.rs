@@ -181,7 +181,9 @@ impl EditText for Invariant {
 impl EditText for RequestRecord {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit_names(editor, Message, self.backend.iter_mut().chain(&mut self.database));
-        edit_names(editor, Data, self.request.iter_mut().chain(&mut self.body));
+        edit_names(editor, Data, &mut self.request);
+        // The body of an error response may be an excerpt.
+        edit_names(editor, if self.is_ok() { Data } else { Message }, &mut self.body);
         if let Some(operation) = &mut self.operation {
             for value in [&mut operation.input, &mut operation.output, &mut operation.key] {
                 edit_json(editor, Data, value);

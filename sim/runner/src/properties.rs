@@ -62,6 +62,11 @@ impl PropertyTable {
         &mut self.all[index]
     }
 
+    /// Returns true if a property has failed, whatever its later evaluations are.
+    pub(crate) fn has_failure(&self) -> bool {
+        self.all.iter().any(|it| it.first_false.is_some() && !it.is_existential())
+    }
+
     /// Returns the properties that count towards the verdict, and those that are unmet.
     pub(crate) fn into_results(self) -> (Vec<Invariant>, Vec<UnmetProperty>) {
         let (mut results, mut unmet) = (Vec::new(), Vec::new());
@@ -110,10 +115,14 @@ impl PropertyState {
         self.skipped.get_or_insert(reason);
     }
 
+    fn is_existential(&self) -> bool {
+        matches!(self.kind, PropertyKind::Sometimes | PropertyKind::Reachable)
+    }
+
     fn into_result(self) -> Result<Invariant, UnmetProperty> {
-        use PropertyKind::{AlwaysOrUnreachable, Default, Reachable, Sometimes, Unreachable};
+        use PropertyKind::{AlwaysOrUnreachable, Default, Unreachable};
+        let is_existential = self.is_existential();
         let Self { name, kind, location, first_true, first_false, inconclusive, skipped } = self;
-        let is_existential = matches!(kind, Sometimes | Reachable);
         let symptom = first_false.as_ref().filter(|_| !is_existential);
         let symptom = symptom.and_then(|first| first.symptom.clone());
         let (passed, detail, example) = match (first_true, first_false, inconclusive) {

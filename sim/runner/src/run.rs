@@ -16,6 +16,8 @@ pub struct RunOptions {
     pub trace: Option<PathBuf>,
     /// Whether the record includes the headers and bodies of requests. This does not affect the run.
     pub records_exchanges: bool,
+    /// Whether a run that ends before its last experiment can pass, because the caller runs the others.
+    pub may_skip_experiments: bool,
     /// Whether a simulated run without clients or operations records the HTTP requests of its
     /// workloads instead. They are added after the checks, which must not be evaluated again.
     pub records_guest_requests: bool,

@@ -125,6 +125,8 @@ pub struct Runner {
     pub seed: u64,
     /// Whether the record includes the headers and bodies of requests.
     pub records_exchanges: bool,
+    /// See [`RunOptions::may_skip_experiments`](crate::RunOptions::may_skip_experiments).
+    pub may_skip_experiments: bool,
     /// The branch whose generated faults replace the later ones of `scenario`.
     pub branch: Option<PlannedBranch>,
 }

@@ -33,8 +33,8 @@ const LIMITS: ChildLimits =
 pub enum ExperimentUpdate<'a> {
     /// `has_known_cause` is set if an earlier failure has the same cause.
     Ended { experiment: &'a Experiment, has_known_cause: bool },
-    /// `is_examining` is set once all experiments have ended, and their failures are reproduced.
-    Tick { is_examining: bool },
+    /// `is_reproducing` is set once all experiments have ended, and their failures are reproduced.
+    Tick { is_reproducing: bool },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +92,7 @@ pub fn run(
                 }
             }
             PoolEvent::Timeout => {
-                on_update(ExperimentUpdate::Tick { is_examining: schedule.is_examining() })
+                on_update(ExperimentUpdate::Tick { is_reproducing: schedule.is_reproducing() })
             }
             PoolEvent::Interrupt | PoolEvent::Empty => {
                 return Ok(schedule.into_results(!pool.is_empty()));
@@ -122,7 +122,11 @@ fn execute(
         let value_traces = run.trace_values(record).map_err(|error| chain(&error))?;
         return Ok(RunRecord { value_traces, ..record.clone() });
     }
-    let options = RunOptions { records_exchanges: settings.records_exchanges, ..run.options() };
+    let options = RunOptions {
+        records_exchanges: settings.records_exchanges,
+        may_skip_experiments: true,
+        ..run.options()
+    };
     let progress: Arc<dyn ProgressListener> =
         if matches!(job, Job::Series(_)) { reporter } else { Arc::new(()) };
     let mut record = run.simulate_with(&options, progress, None).map_err(|error| chain(&error))?;

@@ -42,7 +42,7 @@ pub fn quiet_period_left(
     Duration::from_micros(start_us.saturating_add(period.quiet_us).saturating_sub(period.end_us))
 }
 
-/// Returns true if a run in progress has had its quiet seconds, without any exemption by the baseline.
+/// Returns true if a run in progress has been quiet for `recovery.quiet`, without any exemption by the baseline.
 pub fn is_quiet(rules: &Rules, so_far: &RunRecord, period_us: Range<u64>) -> bool {
     let controls = Controls::default();
     let run = Run::new(rules, so_far, &controls);

@@ -65,8 +65,8 @@ pub(super) fn run(
                 printed = report.experiment(experiment, &names, has_known_cause);
             }
         }
-        ExperimentUpdate::Tick { is_examining } => {
-            let activity = if is_examining {
+        ExperimentUpdate::Tick { is_reproducing } => {
+            let activity = if is_reproducing {
                 "reproducing and tracing the failures".to_owned()
             } else {
                 format!("{ended} of {} experiments", names.len())
@@ -89,6 +89,9 @@ pub(super) fn run(
     for (run, error) in &results.errors {
         print_stderr(format_args!("error: {error}\n  replay: {}", replay(run).command("run")));
     }
+    if !results.errors.is_empty() && results.verdict != Verdict::Failed {
+        return Err(CommandExit::SimulatorError);
+    }
     let mut causes = BTreeSet::new();
     results.findings.retain(|it| causes.insert(failure::cause(&it.record)));
     for ExperimentRun { selection, record } in
@@ -99,16 +102,15 @@ pub(super) fn run(
         record.origin.build = Some(origin::build_info());
     }
     let mut combined = combine(testbed, &results);
+    let findings = Vec::from_iter(results.findings.iter().map(|finding| {
+        let mut record = finding.record.clone();
+        record.origin.replay = save(args, context, testbed, finding).or(record.origin.replay);
+        record
+    }));
     let printed = check_stdout(printed.and_then(|()| match args.format {
         Format::Json => json::write(&mut io::stdout().lock(), &combined),
         Format::Text if !is_listed => report.record(&combined),
         Format::Text => {
-            let findings = Vec::from_iter(results.findings.iter().map(|finding| {
-                let mut record = finding.record.clone();
-                record.origin.replay =
-                    save(args, context, testbed, finding).or(record.origin.replay);
-                record
-            }));
             if args.output.verbosity() == Verbosity::Verbose {
                 report.record(&combined)?;
             }
@@ -118,20 +120,20 @@ pub(super) fn run(
     if let Some(filter) = &args.logs {
         super::LogFilter::new(filter, plan).iter().for_each(|filter| filter.print(&combined.log));
     }
-    if let Some(shown) = results.findings.iter().chain(&results.series).next() {
-        if args.reports.need_traces() && !results.is_interrupted {
-            let run = shown.selection.plan(testbed).map_err(simulator_error)?;
-            combined.request_traces =
-                run.trace_requests(&combined, page::notable(&combined)).map_err(simulator_error)?;
-        }
-        if let Some(file) = &args.record {
-            files::write(file, |out| json::record(out, &combined))?;
-        }
-        args.reports.write(&combined)?;
+    if let Some(shown) = results.findings.iter().chain(&results.series).next()
+        && args.reports.need_traces()
+        && !results.is_interrupted
+    {
+        let run = shown.selection.plan(testbed).map_err(simulator_error)?;
+        combined.request_traces =
+            run.trace_requests(&combined, page::notable(&combined)).map_err(simulator_error)?;
     }
+    if let Some(file) = &args.record {
+        files::write(file, |out| json::record(out, &combined))?;
+    }
+    args.reports.write(&combined)?;
     printed?;
-    let has_no_verdict = !results.errors.is_empty() && results.verdict != Verdict::Failed;
-    Ok(if has_no_verdict { CommandExit::SimulatorError } else { results.verdict.into() })
+    Ok(results.verdict.into())
 }
 
 /// Returns the record of the first finding, or else of the first series, with the results and the scope of

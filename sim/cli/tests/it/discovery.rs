@@ -131,7 +131,7 @@ fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
     let run = expect_status(&project, "run . --seed 7", 2);
     assert_contains(&unwrapped(&out(&run)), &cause);
     let text = out(&run);
-    assert!(text.contains("nothing listens on port 4000") && !text.contains("FINDINGS"), "{text}");
+    assert!(text.contains("nothing listens on port 4000") && !text.contains("kill "), "{text}");
     let sweep = expect_status(&project, "sweep .", 2);
     assert_contains(&unwrapped(&err(&sweep)), &cause);
     expect_status(&project, "validate .", 0);
@@ -152,7 +152,7 @@ phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '>
 fn default_scenario_lists_a_dead_service_behind_a_static_page() {
     let servers = "server { listen 80; location / { return 200; } }";
     for (name, script, part) in [
-        ("exits", "sleep 2; exit 1", "failed: 1 finding in 2 of "),
+        ("exits", "sleep 2; exit 1", "api-1 exited with status 1"),
         (
             "never-listens",
             "sleep 1; sleep 9999",

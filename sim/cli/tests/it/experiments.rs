@@ -60,6 +60,36 @@ fn each_experiment_has_a_line_and_a_failure_replays_alone() {
 }
 
 #[test]
+fn errors_that_the_baseline_has_too_do_not_fail_an_experiment() {
+    let scenario = "scenario: s
+system: {compose: docker-compose.yml}
+clients:
+  - {name: load, get: 'http://localhost:8080/', rate: 1/s}
+  - {name: missing, get: 'http://localhost:8080/missing', rate: 1/s}
+phases:
+  - {experiment: a, for: 2s, steps: [{pause: web, for: 1s}]}
+  - {experiment: b, for: 1s}
+  - {experiment: c, for: 2s, steps: [{pause: web, for: 1s}]}";
+    let project = nginx_directory("experiments-baseline", &[("s.yaml", scenario)]);
+    edit(&project, "nginx.conf", "location", "location /missing { return 404; } location");
+    assert_contains(&run(&project, "run s.yaml", 0), &["passed: 3 experiments"]);
+    // A single series cannot continue after a new start.
+    assert_contains(
+        &run(&project, "run s.yaml --experiment a --experiment c", 2),
+        &["`c` did not run"],
+    );
+}
+
+#[test]
+fn settings_that_would_apply_to_one_experiment_of_a_series_are_rejected() {
+    let scenario = SCENARIO.replace("warm-up, for: 1s", "warm-up, for: 1s, steps: [pause: web]")
+        + "invariants: [recovers]";
+    let project = nginx_directory("experiments-settings", &[("s.yaml", &scenario)]);
+    let parts = ["until the end of the first experiment", "would check only the last experiment"];
+    expect_error(&project, "run s.yaml", &parts);
+}
+
+#[test]
 fn interrupt_prints_the_results_so_far() {
     let scenario =
         SCENARIO.replace("experiment: restart, for: 1s", "experiment: restart, for: 100h");
@@ -143,5 +173,5 @@ fn client_that_gives_up_in_a_long_outage_is_found() {
 #[needs(GUESTS, PYTHON)]
 fn accepted_work_that_is_never_finished_is_found() {
     let request = ["--request", r#"curl --json '{"name":"x"}' localhost:8000/"#];
-    assert_finds("job", "kill backend", &request, &["never finished"]);
+    assert_finds("job", "kill backend", &request, &["never finished", "backend"]);
 }

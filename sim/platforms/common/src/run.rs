@@ -88,6 +88,7 @@ pub async fn run_plan<W: RealPlatform>(
         progress,
         seed: options.seed,
         records_exchanges: options.records_exchanges,
+        may_skip_experiments: options.may_skip_experiments,
         branch: None,
     }
     .run()

@@ -128,6 +128,7 @@ pub fn run_plan(
             progress,
             seed: options.seed,
             records_exchanges: options.records_exchanges,
+            may_skip_experiments: options.may_skip_experiments,
             branch: plan.branch,
         };
         let outcome = match shell {

@@ -79,6 +79,7 @@ async fn run_with(
         progress,
         seed: fake.seed,
         records_exchanges: false,
+        may_skip_experiments: false,
         branch: None,
     };
     let rules = runner.scenario.rules();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_yaml::{FileProblems, suggestion};
 
-use super::{ExploreBudget, Fault, PhaseLength, Scenario, ScenarioPhase, StepAction};
+use super::{ExploreBudget, Fault, PhaseLength, Scenario, ScenarioPhase, ScenarioStep, StepAction};
 
 /// The duration of the phase that replaces the experiments if faults are generated.
 const EXPLORATION: Duration = Duration::from_secs(30);
@@ -19,7 +19,15 @@ impl Scenario {
 
     /// Removes the experiments that are not among `names`.
     pub fn select_experiments(&mut self, names: &[String]) {
+        let is_workload = |step: &mut ScenarioStep| matches!(&step.action, StepAction::Exec(exec) if exec.is_top_level_workload());
+        let first = self.phases.first_mut().filter(|it| it.is_experiment);
+        let workload =
+            Vec::from_iter(first.into_iter().flat_map(|it| it.steps.extract_if(.., is_workload)));
         self.phases.retain(|it| !it.is_experiment || names.contains(&it.name));
+        // A top-level workload starts with the first phase that runs.
+        if let Some(first) = self.phases.first_mut() {
+            first.steps.splice(0..0, workload);
+        }
     }
 
     /// Fails unless each of `names` is that of an experiment.
@@ -57,9 +65,19 @@ impl ScenarioPhase {
     }
 }
 
-/// Reports phases that follow an experiment, and experiments with the same name.
+/// Reports ordinary phases that follow an experiment or leave a fault active, and experiments with the same name.
 pub(super) fn check(phases: &[ScenarioPhase], problems: &mut FileProblems) {
     let first = phases.iter().position(|phase| phase.is_experiment).unwrap_or(phases.len());
+    for step in phases[..first].iter().filter(|_| first < phases.len()).flat_map(|it| &it.steps) {
+        if step.action.is_fault() && step.action.can_be_undone() && step.duration.is_none() {
+            let message = "this fault would last only until the end of the first experiment";
+            problems.add_with_help(
+                step.line,
+                message,
+                "add `for`, or add the step to each experiment",
+            );
+        }
+    }
     for (index, ScenarioPhase { name, is_experiment, .. }) in phases.iter().enumerate().skip(first)
     {
         if !is_experiment {

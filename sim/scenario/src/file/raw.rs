@@ -302,6 +302,10 @@ fn invariants(
     };
     let bound = all.into_iter().map(|Located { line, mut value }| {
         value.bind(line, &info, problems);
+        if value.recovery_time().is_some() && phases.iter().any(|phase| phase.is_experiment) {
+            let message = format!("`{}` would check only the last experiment", value.name());
+            problems.add_with_help(line, message, "set `recovery.within`, or write `phase:`");
+        }
         value
     });
     bound.collect()

@@ -19,7 +19,7 @@ const VARIANTS_MAX: usize = 100;
 /// Keys that a variant cannot override.
 const FIXED: [&str; 2] = [FIRST_KEY, KEY];
 
-/// Keys that identify a list entry: `phase` for phases and `name` for clients.
+/// Keys that identify a list entry: `phase` or `experiment` for phases, and `name` for clients.
 const NAMES: [&str; 3] = ["phase", "experiment", "name"];
 
 /// Returns the variant names in file order, or nothing if `variants` is not a mapping.

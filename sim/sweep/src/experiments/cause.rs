@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use squall_record::{Fault, Pods, RunRecord, Signature};
 
-/// Failures with equal causes are examined and reported once.
+/// Failures with equal causes are reproduced and reported once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct FailureCause {
+pub(super) struct FailureKey {
     pub(super) signature: Option<Signature>,
     /// The targets of the last experiment, each with whether its container was replaced. Empty if the
     /// signature names the failing service.
     targets: BTreeSet<(String, bool)>,
 }
 
-impl FailureCause {
+impl FailureKey {
     pub(super) fn new(record: &RunRecord) -> Self {
         let signature = Signature::all(&record.summary).into_iter().next();
         let check = signature.as_ref().and_then(|it| it.invariant(&record.summary));

@@ -11,10 +11,10 @@ use std::collections::VecDeque;
 
 use squall_record::{Experiment, RunRecord, Signature, Verdict};
 
-use super::cause::FailureCause;
+use super::cause::FailureKey;
 
-/// Maximum number of experiments in a series.
-const SERIES_MAX: usize = 10;
+/// Maximum number of experiments in a series. Its start and its quiet period cost about as much as four of them.
+const SERIES_MAX: usize = 16;
 
 /// The number of series among which the first experiments are distributed, then the next ones, and so on.
 const SERIES_PER_GROUP: usize = 2;
@@ -66,7 +66,7 @@ pub(super) struct Schedule {
 }
 
 struct Finding {
-    cause: FailureCause,
+    cause: FailureKey,
     run: ExperimentRun,
     /// The runs with one experiment that remain to be tried, the last one first.
     candidates: Vec<RunSelection>,
@@ -110,12 +110,12 @@ impl Schedule {
             let findings = self.distinct_failures();
             let count = findings.len();
             self.findings = Some(findings);
-            (0..count).for_each(|index| self.examine(index));
+            (0..count).for_each(|index| self.queue_next_job(index));
         }
         self.queue.pop_front()
     }
 
-    pub(super) fn is_examining(&self) -> bool {
+    pub(super) fn is_reproducing(&self) -> bool {
         self.findings.is_some()
     }
 
@@ -150,7 +150,7 @@ impl Schedule {
                     (finding.run, finding.candidates) =
                         (ExperimentRun { selection, record }, Vec::new());
                 }
-                self.examine(index);
+                self.queue_next_job(index);
             }
         }
         None
@@ -159,7 +159,7 @@ impl Schedule {
     pub(super) fn into_results(mut self, is_interrupted: bool) -> ExperimentResults {
         let findings = self.findings.take().unwrap_or_else(|| self.distinct_failures());
         let findings = Vec::from_iter(findings.into_iter().map(|it| it.run));
-        // A failure in the last quiet period has its experiment only now.
+        // Attribute a failure in the final quiet period to the experiment that reproduced it.
         for failed in findings.iter().filter(|it| it.selection.experiments.len() == 1) {
             let name = &failed.selection.experiments[0];
             for one in self
@@ -193,9 +193,9 @@ impl Schedule {
         if ran.first().is_some_and(|first| !is_before(first)) && !rest.is_empty() {
             self.queue.push_front(Job::Series(RunSelection { experiments: rest, seed: *seed }));
         }
-        let cause = FailureCause::new(&run.record);
+        let cause = FailureKey::new(&run.record);
         let is_same = |other: &ExperimentRun| match summary.verdict {
-            Verdict::Failed => FailureCause::new(&other.record) == cause,
+            Verdict::Failed => FailureKey::new(&other.record) == cause,
             _ => other.record.summary.reason() == summary.reason(),
         };
         let has_known_cause = summary.verdict != Verdict::Passed && self.series.iter().any(is_same);
@@ -232,7 +232,7 @@ impl Schedule {
         failed.sort_by_key(|it| position(&self.names, it));
         let mut findings: Vec<Finding> = Vec::new();
         for run in failed {
-            let cause = FailureCause::new(&run.record);
+            let cause = FailureKey::new(&run.record);
             if findings.iter().all(|it| it.cause != cause) {
                 findings.push(Finding { cause, candidates: candidates(run), run: run.clone() });
             }
@@ -241,7 +241,7 @@ impl Schedule {
     }
 
     /// Queues the next job for a finding, if it needs one.
-    fn examine(&mut self, index: usize) {
+    fn queue_next_job(&mut self, index: usize) {
         let Some(Finding { run, candidates, .. }) =
             self.findings.as_mut().map(|all| &mut all[index])
         else {

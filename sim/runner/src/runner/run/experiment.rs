@@ -1,6 +1,6 @@
 //! Ends an experiment: heals its faults, waits until the system has recovered, and reads its writes back.
 //!
-//! This decides only whether the run continues. If it does not, it ends as any other run does, and its
+//! This decides only whether the run continues. If it does not, it ends with the usual quiet period, and its
 //! verdict is that of the experiment.
 
 use std::time::Duration;
@@ -67,9 +67,10 @@ impl ScenarioRun<'_> {
             runner.progress.experiment_passed(&experiment);
         } else {
             self.healed_us = Some(healed_us);
-            if let Some(next) = phases.get(part.phases.end) {
+            if let Some(next) = phases.get(part.phases.end).filter(|_| !runner.may_skip_experiments)
+            {
                 let (next, last) = (&next.name.value, &experiment.name);
-                let why = format!("`{next}` did not run, because `{last}` ended the run");
+                let why = format!("`{next}` did not run, because `{last}` did not pass");
                 self.run_errors.push(Check::EveryStepIsDone.no_answer(why));
             }
         }
@@ -78,8 +79,11 @@ impl ScenarioRun<'_> {
     }
 
     fn has_failed(&self, rules: &Rules) -> bool {
-        let has_failed_expectation = self.runner.journal.reports().has_failed_expectation;
-        has_failed_expectation || verdict::has_failed(rules, &self.record_so_far())
+        let has_failed_check = {
+            let reports = self.runner.journal.reports();
+            reports.has_failed_expectation || reports.properties.has_failure()
+        };
+        has_failed_check || verdict::has_failed(rules, &self.record_so_far())
     }
 
     fn record_so_far(&self) -> RunRecord {

@@ -39,7 +39,7 @@ impl ScenarioRun<'_> {
         self.are_clients_idle.then(|| healed_us..micros(runner.platform.now()))
     }
 
-    /// Extends the run until it has had its quiet seconds, or cannot have them in time.
+    /// Extends the run until it has been quiet for `recovery.quiet`, or `recovery.within` has passed.
     pub(super) async fn wait_until_quiet(
         &mut self,
         rules: &Rules,
