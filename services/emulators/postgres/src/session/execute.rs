@@ -267,6 +267,7 @@ impl SqlSession {
         formats: &[ValueFormat],
     ) -> Result<StatementOutcome, SessionStop> {
         let epoch = self.database.schema_epoch();
+        self.context.last_rows.clear();
         loop {
             let mut side = self.transaction.visibility();
             if self.server.host.injected_bugs.has("postgres/shows-uncommitted") {

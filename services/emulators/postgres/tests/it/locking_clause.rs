@@ -35,7 +35,7 @@ async fn check(one: &Client, two: &Client) {
     };
     let free = "SELECT id FROM jobs ORDER BY id FOR UPDATE SKIP LOCKED";
 
-    // A blocked query returns the row as the other transaction has left it.
+    // A blocked query returns the row version that the other transaction committed.
     end(one, "BEGIN; SELECT n FROM jobs WHERE id = 1 FOR UPDATE").await;
     let waiting = two.query_one("SELECT n FROM jobs AS j WHERE id = $1 FOR UPDATE OF j", &[&1]);
     let row = blocks_until(waiting, async || {
@@ -92,5 +92,12 @@ async fn check(one: &Client, two: &Client) {
     ] {
         assert_eq!(error(one, sql).await, expected);
     }
+
+    // A blocked query does not return the rows that were inserted meanwhile.
+    let last = "SELECT id FROM jobs ORDER BY id DESC LIMIT 1 FOR UPDATE";
+    end(one, &format!("BEGIN; {last}; INSERT INTO jobs VALUES (9, 0)")).await;
+    let row = blocks_until(two.query_one(last, &[]), async || end(one, "COMMIT").await);
+    assert_eq!(row.await.unwrap().get::<_, i32>(0), 2);
+    assert_eq!(ids(two, last).await, "9");
     end(one, "DROP TABLE jobs").await;
 }

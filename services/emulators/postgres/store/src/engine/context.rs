@@ -68,6 +68,9 @@ pub struct StatementContext {
     pub error: Option<PgError>,
     /// The lock table, and the transaction that runs the statement if it has an ID.
     pub(crate) locks: Option<(SharedLocks, Xid)>,
+    /// The highest rowid of each locked table at the first attempt of the statement. As in PostgreSQL, a
+    /// locking clause does not return the rows that were inserted while it waited.
+    pub last_rows: BTreeMap<String, i64>,
     /// The lock for which a function has aborted the statement.
     pub(crate) blocked_by: Option<LockClaim>,
 }
@@ -86,6 +89,7 @@ impl StatementContext {
             last_sequence: None,
             error: None,
             locks: None,
+            last_rows: BTreeMap::new(),
             blocked_by: None,
         }
     }

@@ -280,6 +280,7 @@ impl DatabaseStores {
         }
         let (result, after) = self.rows(side)?.with(context.clone(), run);
         if let Some(claim) = after.blocked_by {
+            context.last_rows = after.last_rows;
             return Ok(StatementRun::Blocked(claim));
         }
         *context = after;
@@ -309,6 +310,7 @@ impl DatabaseStores {
             };
             if let Some(claim) = blocked_by {
                 // The statement will be retried, so keep only its non-transactional effects.
+                context.last_rows = after.last_rows;
                 context.requests.sequences_moved.extend(after.requests.sequences_moved);
                 return Ok(StatementRun::Blocked(claim));
             }

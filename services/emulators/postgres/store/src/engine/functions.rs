@@ -183,7 +183,7 @@ pub fn register(
     let registrar = FunctionRegistrar { connection, cell };
     connection.create_collation("pg_numeric", decimal::collate)?;
     registrar.pure("pg_cast", 5, convert)?;
-    registrar.volatile("pg_lock_row", 4, row_lock::lock_row)?;
+    registrar.volatile("pg_lock_row", 5, row_lock::lock_row)?;
     numbers::register(&registrar)?;
     strings::register(&registrar)?;
     replication::register(&registrar)?;

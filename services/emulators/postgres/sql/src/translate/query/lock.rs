@@ -25,7 +25,7 @@ impl Translator<'_> {
         let ([LockClause { lock_type, of, nonblock }], SetExpr::Select(select)) =
             (&query.locks[..], query.body.as_ref())
         else {
-            bail!(unsupported: "a locking clause of this kind");
+            bail!(unsupported: "multiple locking clauses, or one on anything but a SELECT");
         };
         let (name, alias) = match &select.from[..] {
             [TableWithJoins { relation: TableFactor::Table { name, alias, .. }, joins }]
@@ -56,8 +56,10 @@ impl Translator<'_> {
         };
         self.row_lock = Some(strength);
         let list = (0..columns.len().max(1)).map(|i| format!("c{i}")).join(", ");
+        let last = format!("(SELECT max(_rowid_) FROM {})", quote(&name));
         let table = TypedExpression::text(name, Ty::Text);
-        let lock = format!("pg_lock_row({table}, locked, {}, {})", strength as u8, wait as u8);
+        let lock =
+            format!("pg_lock_row({table}, locked, {}, {}, {last})", strength as u8, wait as u8);
         // The inner limit stops SQLite from evaluating the condition before it sorts the rows.
         Ok((format!("SELECT {list} FROM ({sql} LIMIT -1) WHERE {lock}"), columns))
     }

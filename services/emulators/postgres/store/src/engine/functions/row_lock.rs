@@ -8,7 +8,7 @@ use crate::engine::context::StatementContext;
 use crate::engine::locks::LockClaim;
 use crate::lock;
 
-/// Implements `pg_lock_row(table, rowid, strength, wait)`. Returns false if the row must be skipped.
+/// Implements `pg_lock_row(table, rowid, strength, wait, highest rowid)`. Returns false if the row must be skipped.
 pub(super) fn lock_row(a: &FunctionArgs<'_, '_>) -> Result<bool> {
     let is_share = a.int(2) == LockStrength::Share as i64;
     let strength = if is_share { LockStrength::Share } else { LockStrength::Update };
@@ -17,6 +17,9 @@ pub(super) fn lock_row(a: &FunctionArgs<'_, '_>) -> Result<bool> {
         let Some((locks, xid)) = context.locks.clone() else {
             bail!("XX000": "a row is locked outside a transaction");
         };
+        if a.int(1) > *context.last_rows.entry(table.to_owned()).or_insert(a.int(4)) {
+            return Ok(false);
+        }
         let mut locks = lock(&locks);
         let whole = LockClaim::table(table, LockStrength::KeyShare);
         let row = LockClaim::row(&(table.to_owned(), a.int(1)), strength);
