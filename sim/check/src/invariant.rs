@@ -40,8 +40,7 @@ pub trait InvariantCheck:
         None
     }
 
-    /// Returns `Some` if the invariant checks only the requests that are sent this long after the last
-    /// fault or repair.
+    /// Returns the delay after the last fault or repair from which requests are checked, if any.
     fn recovery_time(&self) -> Option<Time> {
         None
     }

@@ -104,7 +104,6 @@ impl ExperimentPlanner<'_> {
             all.extend(self.third_parties());
             all.extend(self.outages());
         }
-        all.sort_by_key(ScenarioPhase::damages_files);
         let mut names = BTreeSet::new();
         for phase in &mut all {
             let name = phase.name.value.clone();

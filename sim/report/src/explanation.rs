@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use squall_record::untrusted::one_line;
 use squall_record::{
-    Event, HttpResult, Invariant, Name, RequestRecord, RunRecord, Signature, TimedEvent, ValueTrace,
+    AnomalyKind, Event, Failure, Fault, HttpResult, Invariant, Name, RequestRecord, RunRecord,
+    Signature, TimedEvent, ValueTrace,
 };
 
 use crate::evidence::{self, LINE_CHARS_MAX};
 use crate::failing_service::{FailingService, LastContacts};
 use crate::time::{clock, column};
-use crate::{dump, reasons, values};
+use crate::{dump, headline, reasons, values};
 
 /// Maximum number of lines of each part of the evidence.
 const STEPS_MAX: usize = 3;
@@ -48,7 +49,12 @@ impl Explanation {
     /// Returns the explanation of a run's default failure. Without evidence, it has only the reason.
     pub(crate) fn first(record: &RunRecord) -> Self {
         Self::all(record).into_iter().next().unwrap_or_else(|| {
-            let title = one_line(&record.summary.reason().unwrap_or_default(), usize::MAX);
+            let (summary, failure) =
+                (&record.summary, Signature::all(&record.summary).into_iter().next());
+            let check =
+                failure.and_then(|it| it.invariant(summary)).filter(|it| it.property.is_some());
+            let title = check.map(headline::describe_violation).or_else(|| summary.reason());
+            let title = one_line(&title.unwrap_or_default(), usize::MAX);
             Self { key: title.clone(), title, lines: Vec::new(), is_generic: false }
         })
     }
@@ -72,7 +78,14 @@ impl Explanation {
         let failed = failed.max_by_key(|it| !matches!(it.outcome, HttpResult::Status(400..500)));
         match (failed, check) {
             _ if !traces.is_empty() => {
-                traces.into_iter().map(|it| Self::of_value(record, it)).collect()
+                let explain = |trace: &ValueTrace| {
+                    let mut one = Self::of_value(record, trace);
+                    // The trace does not show the status of the item.
+                    let status = check.filter(|_| trace.kind == AnomalyKind::Unfinished);
+                    one.lines.extend(status.map(|it| one_line(&it.detail, QUOTE_CHARS_MAX)));
+                    one
+                };
+                traces.into_iter().map(explain).collect()
             }
             (Some(request), _) => vec![Self::of_request(record, request)],
             (None, Some(check)) => {
@@ -80,7 +93,10 @@ impl Explanation {
             }
             (None, None) => {
                 let steps = last_steps(record, at_us).into_iter().map(describe);
-                let (title, lines) = ("the last faults".to_owned(), timeline(steps.collect()));
+                let (title, lines) = (
+                    one_line(&format!("{} failed", failure.check), LINE_CHARS_MAX),
+                    timeline(steps.collect()),
+                );
                 vec![Self { key: failure.to_string(), title, lines, is_generic: true }]
             }
         }
@@ -115,7 +131,13 @@ impl Explanation {
         // The start of an HTML page does not show the error.
         let body = body.map(Name::as_str).filter(|it| !it.starts_with('<'));
         let body = one_line(body.unwrap_or_default(), QUOTE_CHARS_MAX);
-        let reasons = reasons::first(&record.summary).into_iter().filter(|_| body.is_empty());
+        let reasons = reasons::first(&record.summary).into_iter().filter(|_| {
+            body.is_empty()
+                && matches!(
+                    request.outcome,
+                    HttpResult::Failure(Failure::Unexpected | Failure::Tls)
+                )
+        });
         let result = match request.outcome {
             HttpResult::Status(status) => format!("the client got {status} {body}"),
             ref failure => format!("a request failed: {failure} {body}"),
@@ -125,11 +147,16 @@ impl Explanation {
         let has_worked = own.clone().any(|it| it.is_ok() && it.sent_us < fault_us)
             || !record.summary.experiments.is_empty();
         let is_lasting = has_worked && own.next_back().is_some_and(|it| !it.is_ok());
+        let is_replaced =
+            steps.iter().any(|it| it.event.fault().is_some_and(Fault::replaces_container));
         let contacts = LastContacts::new(record);
         let (title, service, connection) =
             match contacts.failing_service(request, &steps).filter(|_| is_lasting) {
                 Some(FailingService::Disconnected { service, peer }) => (
-                    format!("{service} does not reconnect to {peer}"),
+                    match contacts.wrong_peer(service, fault_us).filter(|_| is_replaced) {
+                        Some(other) => format!("{service} connects to {other} instead of {peer}"),
+                        None => format!("{service} does not reconnect to {peer}"),
+                    },
                     Some(service),
                     Some(contacts.describe(service, peer)),
                 ),

@@ -12,7 +12,7 @@ use crate::time::clock;
 const RECENT_US: u64 = 10_000_000;
 
 const LOG_LINES_MAX: usize = 3;
-const LOG_CHARS_MAX: usize = 160;
+const LOG_CHARS_MAX: usize = 240;
 
 /// The service that most likely makes requests fail.
 #[derive(Clone, Copy)]
@@ -85,7 +85,7 @@ impl<'a> LastContacts<'a> {
     }
 
     /// Returns the only service that calls a target of `steps`, and that target, if `request` failed
-    /// long after them. Contacts show no more about a system that has recovered since.
+    /// long after them. [`Self::failing_service`] cannot identify the service after recovery.
     pub(crate) fn late_caller(
         &self,
         request: &RequestRecord,
@@ -116,6 +116,20 @@ impl<'a> LastContacts<'a> {
             self.last(service, peer, ContactKind::Response).is_some_and(|it| it < recent_us)
         });
         peers
+    }
+
+    /// Returns a service that has never responded to `service`, and to which a connection has failed since
+    /// `fault_us`. This happens if it has taken over the address of a replaced container.
+    pub(crate) fn wrong_peer(&self, service: &'a str, fault_us: u64) -> Option<&'a str> {
+        let mut failures = self.at_us.iter().filter(|((from, to, kind), at_us)| {
+            *from == service
+                && *to != service
+                && *kind == ContactKind::Failure
+                && **at_us >= fault_us
+        });
+        failures.find_map(|((_, to, _), _)| {
+            self.last(service, to, ContactKind::Response).is_none().then_some(*to)
+        })
     }
 
     /// Describes the connections of `service` to `peer` before and after a fault.

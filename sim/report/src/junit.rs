@@ -20,6 +20,9 @@ const INVARIANTS: &str = "the whole run";
 /// Name of the test suite that holds the properties.
 const PROPERTIES: &str = "properties";
 
+/// Name of the test suite that holds the experiments. Each has its own replay command.
+const EXPERIMENTS: &str = "experiments";
+
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let warning = replay::warning(&record.summary.nondeterminism);
     let warning = warning.map(|text| format!("\nwarning: {text}"));
@@ -42,6 +45,7 @@ pub(crate) fn write_suites(
     let all = counts(suites.iter().flat_map(|(.., cases)| cases));
     writeln!(out, "<testsuites name=\"{name}\"{all}>")?;
     for (suite, time_ms, cases) in suites {
+        let replay = if *suite == EXPERIMENTS { "" } else { replay };
         let (suite, time_s) = (HtmlEscaped(suite), *time_ms as f64 / 1e3);
         let counts = counts(cases);
         writeln!(out, "  <testsuite name=\"{suite}\" time=\"{time_s:.3}\"{counts}>")?;
@@ -137,10 +141,13 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
             Verdict::Inconclusive => Some("error"),
         },
         message: crate::experiments::detail(one),
-        evidence: Vec::new(),
+        evidence: Vec::from_iter(record.origin.replay.clone().map(|mut replay| {
+            replay.selection.experiments = vec![one.name.clone()];
+            format!("run it alone: {}", replay.command("run"))
+        })),
     });
     let whole = [
-        ("experiments", summary.virtual_ms, experiments.collect()),
+        (EXPERIMENTS, summary.virtual_ms, experiments.collect()),
         (INVARIANTS, summary.virtual_ms, invariants),
         (PROPERTIES, summary.virtual_ms, properties),
     ];

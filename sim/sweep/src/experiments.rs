@@ -60,7 +60,7 @@ pub fn run(
     receiver.set_nonblocking(true).map_err(|error| chain(&error))?;
     let (reporter, secrets) = (Arc::new(Reporter(sender)), &testbed.base().secrets);
     let scenario = &testbed.base().scenario;
-    let alone = scenario.phases.iter().filter(|it| it.is_experiment && it.damages_files());
+    let alone = scenario.phases.iter().filter(|it| it.is_experiment && it.has_lasting_effect());
     let alone = Vec::from_iter(alone.map(|it| it.name.value.clone()));
     let mut schedule = Schedule::new(scenario.experiments(), &alone, settings.seed);
     let (mut pool, mut buffer) = (ChildPool::new(LIMITS), vec![0; 1 << 16]);

@@ -102,6 +102,10 @@ pub(super) fn run(
         record.origin.build = Some(origin::build_info());
     }
     let mut combined = combine(testbed, &results);
+    if results.series.is_empty() {
+        let all = RunSelection { experiments: Vec::new(), seed: settings.seed };
+        (combined.summary.seed, combined.origin.replay) = (all.seed, Some(replay(&all)));
+    }
     let findings = Vec::from_iter(results.findings.iter().map(|finding| {
         let mut record = finding.record.clone();
         record.origin.replay = save(args, context, testbed, finding).or(record.origin.replay);
@@ -189,6 +193,11 @@ fn save(
     let command = finding.record.origin.replay.as_ref()?.command("run");
     let text =
         write(&scenario, &format!("Written by: {command}\nFailed check: {}", signature.check));
+    if testbed.base().secrets.masked(&text) != text
+        && (selection.test.is_some() || !selection.setup.is_empty())
+    {
+        return None;
+    }
     files::check(&path, OutputFormat::SHRUNK_SCENARIO).ok()?;
     files::write(&path, |out| out.write_all(text.as_bytes())).ok()?;
     Some(context.saved_scenario_replay(file, path.strip_prefix(Path::new(".")).unwrap_or(&path)))
@@ -196,9 +205,6 @@ fn save(
 
 /// Returns `kill-db.yaml` for `kill db`.
 fn file_name(experiment: &str) -> String {
-    let words =
-        experiment.split(|char: char| !char.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
-    let mut stem = Vec::from_iter(words).join("-");
-    stem.truncate(100);
-    stem + ".yaml"
+    let words = experiment.split(|char: char| !char.is_alphanumeric()).filter(|it| !it.is_empty());
+    String::from_iter(Vec::from_iter(words).join("-").chars().take(60)) + ".yaml"
 }

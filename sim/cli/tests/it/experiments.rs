@@ -81,6 +81,18 @@ phases:
 }
 
 #[test]
+fn experiment_that_healing_cannot_undo_does_not_affect_the_others() {
+    let scenario = SCENARIO.replace("calm, for: 1s", "calm, for: 1s, steps: [{scale: {web: 0}}]");
+    let project = nginx_directory("experiments-scale", &[("s.yaml", &scenario)]);
+    edit(&project, "s.yaml", "{kill: web, for: 2s}", "{load: on}");
+    edit(&project, "docker-compose.yml", "    container_name: web\n", "");
+    assert_contains(
+        &unwrapped(&out(&squall(&project, &["run", "s.yaml"]))),
+        &["ok kill", "ok restart"],
+    );
+}
+
+#[test]
 fn settings_that_would_apply_to_one_experiment_of_a_series_are_rejected() {
     let scenario = SCENARIO.replace("warm-up, for: 1s", "warm-up, for: 1s, steps: [pause: web]")
         + "invariants: [recovers]";

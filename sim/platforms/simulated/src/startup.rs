@@ -19,6 +19,9 @@ const LOADING_GAP: Duration = Duration::from_millis(100);
 /// Limit on the wait for a program that keeps loading code, such as a shell loop.
 const LOADING_MAX: Duration = Duration::from_secs(30);
 
+/// Maximum number of services in the note.
+const NOTED_MAX: usize = 2;
+
 /// The startup times that a scenario sets.
 #[derive(Default)]
 pub(crate) struct StartupTimes {
@@ -84,14 +87,17 @@ impl StartupTimes {
         }
     }
 
-    /// Returns a note that lists the assumed startup times, if any are significant.
+    /// Returns a note that lists the longest assumed startup times, if any are significant.
     pub(crate) fn note(&self, startups: &BTreeMap<String, Startup>) -> Option<String> {
-        let times = startups.iter().filter_map(|(service, Startup { assumed_ms, .. })| {
+        let mut all = Vec::from_iter(startups);
+        all.sort_by_key(|(_, it)| std::cmp::Reverse(it.assumed_ms));
+        let times = all.into_iter().filter_map(|(service, Startup { assumed_ms, .. })| {
             let source = if self.fixed.contains_key(service) { "set" } else { "estimated" };
             let seconds = *assumed_ms as f64 / 1e3;
             (*assumed_ms >= NOTED_MIN_MS).then(|| format!("{service} {seconds:.1} s ({source})"))
         });
-        let times = Vec::from_iter(times).join(", ");
+        let times =
+            squall_record::untrusted::list_names(Vec::from_iter(times).into_iter(), NOTED_MAX);
         (!times.is_empty())
             .then(|| format!("assumed startup time: {times}; change it with `system.startup`"))
     }

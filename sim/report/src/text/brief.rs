@@ -46,7 +46,7 @@ impl<W: Write> TextReport<W> {
         let (summary, explanations) = (&record.summary, Explanation::all(record));
         explanations.iter().take(EXPLANATIONS_MAX).try_for_each(|it| self.explanation(it))?;
         if explanations.len() > EXPLANATIONS_MAX {
-            self.dimmed_line("`--verbose` shows the evidence of the other failures")?;
+            self.dimmed_line(&format!("and {} more", explanations.len() - EXPLANATIONS_MAX))?;
         }
         if summary.verdict != Verdict::Passed {
             if explanations.iter().all(|it| it.is_generic) {
@@ -123,6 +123,9 @@ impl<W: Write> TextReport<W> {
             self.explanation(&explanation)?;
             if explanation.lines.is_empty() || explanation.is_generic {
                 self.note_lines(&record.summary, EVIDENCE_LINES_MAX)?;
+            }
+            if record.summary.experiments.len() > 1 {
+                self.dimmed_line("it was not reproduced with a single experiment")?;
             }
             record
                 .origin

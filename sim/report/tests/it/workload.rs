@@ -45,6 +45,8 @@ fn verdict_line_names_stubs_and_skipped_containers() {
 fn reasons_for_unexpected_responses_are_shown() {
     let mut record = crate::text::record();
     record.summary.invariants[0].blames = vec![6];
+    record.requests[6].outcome =
+        squall_record::HttpResult::Failure(squall_record::Failure::Unexpected);
     let reasons = vec!["POST /login: redirected to /login".to_owned()];
     record.summary.phases[0].answers.insert("unexpected response".to_owned(), reasons);
     for text in [terminal(&record, Verbosity::Normal), page_body(&record)] {

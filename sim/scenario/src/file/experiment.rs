@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use squall_fault::KubectlVerb;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_yaml::{FileProblems, suggestion};
 
@@ -58,10 +59,14 @@ impl ScenarioPhase {
         has_command || !self.expect.is_empty() || self.length.workload().is_some()
     }
 
-    /// Returns true if a step damages files. Healing does not undo that, so it would exempt later
-    /// experiments from liveness.
-    pub fn damages_files(&self) -> bool {
-        self.steps.iter().any(|step| step.action.fault().is_some_and(Fault::can_corrupt_data))
+    /// Returns true if healing does not undo one of its steps, which would then affect later experiments.
+    pub fn has_lasting_effect(&self) -> bool {
+        use KubectlVerb::{Cordon, Drain, SetImage};
+        let mut faults = self.steps.iter().filter_map(|step| step.action.fault());
+        faults.any(|it| {
+            it.can_corrupt_data()
+                || matches!(it, Fault::Scale(_) | Fault::Kubectl(Cordon | Drain | SetImage(_)))
+        })
     }
 }
 

@@ -6,14 +6,14 @@ use squall_record::{Fault, Pods, RunRecord, Signature};
 
 /// Failures with equal causes are reproduced and reported once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct FailureKey {
+pub(super) struct FailureCause {
     pub(super) signature: Option<Signature>,
     /// The targets of the last experiment, each with whether its container was replaced. Empty if the
     /// signature names the failing service.
     targets: BTreeSet<(String, bool)>,
 }
 
-impl FailureKey {
+impl FailureCause {
     pub(super) fn new(record: &RunRecord) -> Self {
         let signature = Signature::all(&record.summary).into_iter().next();
         let check = signature.as_ref().and_then(|it| it.invariant(&record.summary));

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 
 use squall_record::{Experiment, RunRecord, Signature, Verdict};
 
-use super::cause::FailureKey;
+use super::cause::FailureCause;
 
 /// Maximum number of experiments in a series. Its start and its quiet period cost about as much as four of them.
 const SERIES_MAX: usize = 16;
@@ -66,7 +66,7 @@ pub(super) struct Schedule {
 }
 
 struct Finding {
-    cause: FailureKey,
+    cause: FailureCause,
     run: ExperimentRun,
     /// The runs with one experiment that remain to be tried, the last one first.
     candidates: Vec<RunSelection>,
@@ -193,9 +193,9 @@ impl Schedule {
         if ran.first().is_some_and(|first| !is_before(first)) && !rest.is_empty() {
             self.queue.push_front(Job::Series(RunSelection { experiments: rest, seed: *seed }));
         }
-        let cause = FailureKey::new(&run.record);
+        let cause = FailureCause::new(&run.record);
         let is_same = |other: &ExperimentRun| match summary.verdict {
-            Verdict::Failed => FailureKey::new(&other.record) == cause,
+            Verdict::Failed => FailureCause::new(&other.record) == cause,
             _ => other.record.summary.reason() == summary.reason(),
         };
         let has_known_cause = summary.verdict != Verdict::Passed && self.series.iter().any(is_same);
@@ -232,7 +232,7 @@ impl Schedule {
         failed.sort_by_key(|it| position(&self.names, it));
         let mut findings: Vec<Finding> = Vec::new();
         for run in failed {
-            let cause = FailureKey::new(&run.record);
+            let cause = FailureCause::new(&run.record);
             if findings.iter().all(|it| it.cause != cause) {
                 findings.push(Finding { cause, candidates: candidates(run), run: run.clone() });
             }

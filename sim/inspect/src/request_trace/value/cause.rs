@@ -125,8 +125,11 @@ impl<'a> TracedValue<'a> {
         let (name, service) = (self.label(host), self.service(host));
         let taken = BTreeSet::from_iter(self.trail.transfers().map(|hop| self.services(hop)));
         let control_hops = || context.control.into_iter().flat_map(|it| it.trail.transfers());
+        // A value that returns to its writer is part of a read-modify-write, and is not forwarded.
+        let is_returned =
+            |hop: &Hop| last.is_request && self.service(&hop.to) == self.service(&last.from);
         let next = control_hops()
-            .filter(|_| !last.is_read)
+            .filter(|hop| !last.is_read && !is_returned(hop))
             .find(|hop| self.service(&hop.from) == service && !taken.contains(&self.services(hop)));
         let mut timeline = vec![self.acknowledgement()];
         timeline.push(if last.is_read {
@@ -217,7 +220,18 @@ impl<'a> TracedValue<'a> {
             own.iter().any(|it| it.event.event.fault().is_some_and(is_kind))
         };
         let title = if !is_lost && next.is_none() {
-            format!("an unfinished item was last passed to {service}")
+            let (sender, entry) = (self.service(&last.from), self.service(&self.trail.hops[0].to));
+            let is_worker = |name: &str| {
+                name != entry
+                    && self
+                        .trail
+                        .transfers()
+                        .any(|it| !it.is_request && self.service(&it.to) == name)
+            };
+            match [service, sender].into_iter().find(|it| is_worker(it)) {
+                Some(worker) => format!("{worker} does not finish an item that it received"),
+                None => format!("no service finishes an item that is stored in {service}"),
+            }
         } else if !hidden.is_empty() {
             notes.push(format!(
                 "{name} may have sent it to {}, where TLS, compression or a binary encoding would hide it",
