@@ -8,7 +8,7 @@
 //! The parent must be single-threaded: `fork` copies only the calling thread, so a lock held by
 //! another thread would stay locked in the child forever. Every fork checks this. The work itself
 //! may start threads, as the engine does. Test binaries are multi-threaded and must use
-//! [`run_in_test`].
+//! [`run_in_test`] or a [`TestPool`].
 //!
 //! Children are killed when the parent dies for any reason. They ignore SIGINT, SIGTERM and SIGHUP,
 //! which a terminal sends to the whole process group, so that the parent controls their shutdown.
@@ -18,21 +18,16 @@
 mod deadlock;
 mod pool;
 mod sys;
+mod test_pool;
 
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use pool::{ChildPool, PoolEvent};
-
-/// How often [`run_in_test`] checks its child for a deadlock.
-const DEADLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-
-/// How long [`run_in_test`] keeps replacing deadlocked children. After that, the deadlock is
-/// attributed to the child's code rather than to the fork.
-const DEADLOCK_RETRY_MAX: Duration = Duration::from_secs(20);
+pub use test_pool::TestPool;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChildLimits {
@@ -105,12 +100,7 @@ pub enum ForkError {
 }
 
 /// Runs `work` in a child process and waits for it, in a process that may have other threads, such as a test binary.
-/// The child's output goes to the test's.
-///
-/// A lock that another thread holds at the moment of the fork stays locked in the child forever. Any lock can be affected:
-/// SQLite's allocator while another test validates an init script, a `LazyLock` that is being initialized, or the one
-/// that std takes to start a thread. A deadlocked child is therefore killed and forked again, so `work` may be started
-/// more than once. Only the last attempt produces a result.
+/// See [`TestPool`].
 ///
 /// # Errors
 ///
@@ -122,24 +112,11 @@ pub fn run_in_test<T>(
 where
     T: Serialize + DeserializeOwned,
 {
-    let mut first_deadlock: Option<Instant> = None;
-    while first_deadlock.is_none_or(|first| first.elapsed() < DEADLOCK_RETRY_MAX) {
-        let mut pool = ChildPool::in_test(*limits);
-        let mut detector = deadlock::Detector::new(pool.spawn((), &work)?);
-        while !detector.is_deadlocked() {
-            let next_check = Instant::now() + DEADLOCK_CHECK_INTERVAL;
-            if let PoolEvent::Ended((), outcome) = pool.wait(Some(next_check), None)? {
-                return Ok(outcome);
-            }
-        }
-        first_deadlock.get_or_insert_with(Instant::now);
-    }
-    // The engine's watchdog reports which host blocks.
-    let mut pool = ChildPool::in_test(*limits);
+    let mut pool = TestPool::new(*limits);
     pool.start((), work)?;
     loop {
-        if let PoolEvent::Ended((), ended) = pool.wait(None, None)? {
-            return Ok(ended);
+        if let Some(((), outcome)) = pool.wait()? {
+            return Ok(outcome);
         }
     }
 }

@@ -70,7 +70,7 @@ impl<K, T> ChildPool<K, T> {
         Self { limits, is_in_test: false, children: Vec::new(), value: PhantomData }
     }
 
-    /// A pool for [`super::run_in_test`].
+    /// A pool for a [`super::TestPool`].
     pub(super) fn in_test(limits: ChildLimits) -> Self {
         // The child inherits the memory of all other tests, which must not count against its limit.
         let memory_bytes = limits.memory_bytes.saturating_add(data_bytes().unwrap_or(0));
