@@ -344,9 +344,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         (
             "squall",
             &[
-                "squall-ha-counter-invariants",
-                "squall-splitdim-invariants",
-                "squall-weather-patroni-invariants",
+                "squall-yaml",
                 "squall-check",
                 "squall-cli",
                 "squall-compose",
@@ -537,7 +535,7 @@ fn tests_reuse_the_dependencies_that_cargo_run_has_built() {
     let run = &built(&["--edges=no-dev"]) | &built(&["--edges=no-dev", "--features=all"]);
     let test = built(&["--workspace"]);
     // These have features that only tests enable, and few dependents.
-    let rebuilt = ["squall-cli", "squall-explore", "squall-service", "squall-testbed"];
+    let rebuilt = ["squall-cli", "squall-service", "squall-testbed"];
     let differ =
         run.difference(&test).filter(|line| !rebuilt.contains(&line.split(' ').next().unwrap()));
     let differ = Vec::from_iter(differ);

@@ -14,7 +14,11 @@ use squall_resilient::Deadline;
 
 #[test]
 fn etcd_watch_delivers_every_write_once_and_in_order_across_member_failures() {
-    let mut test = Test::from_file("../scenarios/ha-counter/fuzz.yaml");
+    let mut test = Test::from_file_with(
+        "../scenarios/ha-counter/fuzz.yaml",
+        None,
+        &squall_tests::invariants(),
+    );
     test.workload("watcher", write_and_watch);
     test.fault(kill("etcd0").at(secs(3)).lasting(secs(1)));
     test.fault(power_off("etcd1").at(secs(5)).lasting(secs(1)));

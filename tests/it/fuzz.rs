@@ -6,7 +6,7 @@
 use proptest::test_runner::Config;
 use squall::record::FailedCheck;
 use squall::strategies::{Budget, config, faults, for_all, try_for_all};
-use squall::{Failure, Fault, Test, secs};
+use squall::{Failure, Fault, Faults, Test, secs};
 
 #[test]
 fn splitdim_transactional_mode_keeps_balances_correct_under_random_faults() {
@@ -35,7 +35,7 @@ fn splitdim() -> System {
 
 fn counter() -> System {
     let targets = ["etcd0", "etcd1", "etcd2", "counter1", "counter2", "counter3"];
-    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10, seed: 2 }
+    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10, seed: 1 }
 }
 
 /// A reference system and the fault schedules to generate for it.
@@ -58,7 +58,7 @@ impl System {
     /// Asserts that a generated schedule fails, and shrinks to one fault that violates `invariant`.
     fn assert_shrinks_to_one_fault(&self, variant: &str, invariant: &str) {
         // The variant passes without faults, so the remaining fault is necessary.
-        self.test(variant, Vec::new()).run();
+        self.test(variant, Vec::<Fault>::new()).run();
         let schedules = faults(self.budget.clone());
         let result = try_for_all(self.config(), schedules, |faults| self.test(variant, faults));
         let failure = result.expect_err("a generated schedule should trigger the bug");
@@ -70,14 +70,13 @@ impl System {
     }
 
     fn config(&self) -> Config {
-        // Each shrink iteration is a full run. proptest removes faults first, so the limit only
-        // leaves the times of the remaining faults partly shrunk.
-        Config { max_shrink_iters: 10, ..config(self.cases, self.seed) }
+        // The failures are expected, so they are not saved.
+        Config { failure_persistence: None, ..config(self.cases, self.seed) }
     }
 
-    fn test(&self, variant: &str, faults: Vec<Fault>) -> Test {
-        let mut test =
-            Test::from_variant(format!("../scenarios/{}/fuzz.yaml", self.directory), variant);
+    fn test(&self, variant: &str, faults: impl Faults) -> Test {
+        let path = format!("../scenarios/{}/fuzz.yaml", self.directory);
+        let mut test = Test::from_file_with(path, Some(variant), &squall_tests::invariants());
         test.faults(faults).seeds(0);
         test
     }

@@ -12,7 +12,6 @@
 //! | [`layout`] | the topology of the system under test |
 //! | [`shrink`] | reduces a scenario to the smallest one that fails in the same way |
 //! | [`causality`] | finds when a failure became inevitable, by reseeding its run |
-//! | `strategies` | proptest strategies for faults and load (feature `proptest`) |
 //!
 //! Out of scope: executing a single run (`squall_runner`), and the command line.
 
@@ -26,8 +25,6 @@ pub mod layout;
 mod runs;
 mod shift;
 pub mod shrink;
-#[cfg(feature = "proptest")]
-pub mod strategies;
 
 pub use generate::generate;
 pub use layout::SystemLayout;

@@ -1,15 +1,16 @@
-//! The output of a failed test: the run report, followed by the failed checks, the faults as Rust
-//! code, and the replay command.
+//! The output of a failed test: the brief report of `squall run`, the faults as Rust code, and the
+//! replay command.
 
+use std::path::PathBuf;
 use std::{fmt, io};
 
 use squall_host::Diagnostics;
-use squall_record::RunRecord;
+use squall_record::{Implementation, RunRecord};
 use squall_report::replay::short_hash;
-use squall_report::text::TextReport;
+use squall_report::text::{TextReport, Verbosity};
 
-use crate::Fault;
 use crate::seeds::{SEED, TRACE};
+use crate::{Fault, output};
 
 /// The reason that a test failed. Its `Display` output is a complete report.
 #[derive(Debug, thiserror::Error)]
@@ -31,7 +32,6 @@ pub enum Failure {
 pub struct Failed {
     /// The name of the test.
     pub test: String,
-    pub(crate) description: Option<String>,
     /// The seed of the run.
     pub seed: u64,
     /// The run record, or the error that prevented one, such as a panic in the simulator.
@@ -39,39 +39,37 @@ pub struct Failed {
     /// How the run's result differs from the scenario file's `expected` result, if the file
     /// specifies one.
     pub(crate) mismatch: Option<String>,
-    /// The faults of the run, excluding the steps of a scenario file. After proptest's shrinking,
+    /// The faults of the run, excluding the steps of a scenario file. In a property test,
     /// and in the output of [`crate::Test::run`], this is reduced to the faults needed for the
     /// failure. With a test template, generated faults are only in the record.
     pub faults: Vec<Fault>,
     /// The command that replays the run.
     pub replay: Replay,
+    /// The HTML report, if it could be written. The record is next to it, with the extension `json`.
+    pub report: Option<PathBuf>,
 }
 
 /// A shell command that replays a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replay(String);
 
 impl Replay {
     /// Returns the command for the current thread's test, with one seed or (`None`) all seeds. With
     /// a trace hash, the command checks that it reproduces that trace.
     pub(crate) fn for_current_test(seed: Option<u64>, trace_hash: Option<&str>) -> Self {
-        // Cargo sets the package name, and libtest names each test's thread after the test. A
-        // single test may run on the main thread.
         let package = std::env::var("CARGO_PKG_NAME").ok();
-        let thread = std::thread::current();
-        Self::new(seed, trace_hash, package.as_deref(), thread.name())
+        Self::new(seed, trace_hash, package.as_deref(), output::test_name().as_deref())
     }
 
     fn new(
         seed: Option<u64>,
         trace_hash: Option<&str>,
         package: Option<&str>,
-        thread: Option<&str>,
+        test: Option<&str>,
     ) -> Self {
         let seed = seed.map(|seed| format!("{SEED}={seed} "));
         let trace = trace_hash.and_then(short_hash).map(|digits| format!("{TRACE}={digits} "));
         let package = package.map(|name| format!(" -p {name}"));
-        let test = thread.filter(|name| *name != "main");
         let test = test.map(|name| format!(" -- --exact {name}"));
         let [seed, trace, package, test] =
             [seed, trace, package, test].map(Option::unwrap_or_default);
@@ -96,18 +94,27 @@ impl fmt::Display for Failed {
 }
 
 impl Failed {
-    /// Renders the run report as `squall run` prints it.
+    /// Returns true if the run needed something that Squall does not support.
+    #[cfg(feature = "proptest")]
+    pub(crate) fn is_unsupported(&self) -> bool {
+        self.cause.as_ref().is_ok_and(|record| !record.summary.unsupported.is_empty())
+    }
+
+    /// Renders the report as `squall run` prints it.
     fn text(&self) -> io::Result<Vec<u8>> {
-        let mut text = TextReport::new(Vec::new());
-        text.head(&self.test, self.description.as_deref(), self.seed)?;
+        let mut text = TextReport::with_layout(Vec::new(), Verbosity::Normal, usize::MAX);
         match &self.cause {
             Ok(record) => {
-                for view in record.views() {
-                    text.phase(&view)?;
+                text.record(record)?;
+                for service in emulators_with_unsupported_features(record) {
+                    let code = format!("test.use_implementation({service:?}, \"image\");");
+                    text.note("to run the real server", &format!("{code} // or \"installed\""))?;
                 }
-                text.summary(record)?;
             }
-            Err(error) => text.note("no result", error)?,
+            Err(error) => {
+                text.head(&self.test, None, self.seed)?;
+                text.note("no result", error)?;
+            }
         }
         if let Some(mismatch) = &self.mismatch {
             text.note("scenario file", mismatch)?;
@@ -118,12 +125,20 @@ impl Failed {
             // The trailing newline puts even a single fault on its own line, for copying.
             text.note("faults", &(code.join("\n") + "\n"))?;
         }
-        if let Ok(record) = &self.cause {
-            text.nondeterminism(&record.summary.nondeterminism)?;
+        if let Some(path) = &self.report {
+            text.note("report", &path.display().to_string())?;
         }
         text.note("replay", &self.replay.0)?;
         Ok(text.into_inner())
     }
+}
+
+/// Returns the emulated services that reported an unsupported feature.
+fn emulators_with_unsupported_features(record: &RunRecord) -> impl Iterator<Item = &str> {
+    let emulated =
+        record.origin.containers.iter().filter(|it| it.implementation == Implementation::Emulator);
+    let names = emulated.map(|it| it.name.as_str());
+    names.filter(|name| record.summary.unsupported.iter().any(|it| it.contains(name)))
 }
 
 #[cfg(test)]
@@ -134,7 +149,7 @@ mod tests {
     fn replay_command_includes_the_known_seed_package_and_test() {
         for (package, thread, command) in [
             (Some("shop"), Some("a::b"), "SQUALL_SEED=7 cargo test -p shop -- --exact a::b"),
-            (Some("shop"), Some("main"), "SQUALL_SEED=7 cargo test -p shop"),
+            (Some("shop"), None, "SQUALL_SEED=7 cargo test -p shop"),
             (None, None, "SQUALL_SEED=7 cargo test"),
         ] {
             assert_eq!(Replay::new(Some(7), None, package, thread).to_string(), command);

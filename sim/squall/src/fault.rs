@@ -14,7 +14,9 @@ use squall_scenario::file::{Located, ProcessAction, ScenarioStep, StepAction};
 
 pub use squall_scenario::file::Links;
 
-use crate::test::here;
+use crate::Test;
+use crate::budget::at_line;
+use crate::test::{here, located};
 
 /// A scenario step that injects a fault or recovers from one.
 #[derive(Clone, PartialEq)]
@@ -123,6 +125,29 @@ pub fn reset(links: Links) -> Fault {
     fault(StepAction::on_links(Reset, links))
 }
 
+/// Parses any step of a scenario file, including its `when`, but not `exec`, `chaos` and `load`. Set its
+/// start with [`Fault::at`].
+///
+/// ```
+/// use squall::{fault::step, secs};
+///
+/// step("clock: {target: api, offset: 30s}").at(secs(2)).lasting(secs(5));
+/// step("{when: {before: response, call: COMMIT, in: api}, kill: self, for: 1s}");
+/// ```
+///
+/// # Panics
+///
+/// Panics if `text` is not one valid step.
+#[track_caller]
+pub fn step(text: &str) -> Fault {
+    let steps = Test::new("").scenario.read_step(&at_line(located(text)));
+    match steps.map(<[_; 1]>::try_from) {
+        Ok(Ok([step])) => Fault { step, is_generated: false },
+        Ok(Err(_)) => panic!("`{text}` is several steps; write one for each workload"),
+        Err(errors) => panic!("invalid step `{text}`\n{errors}"),
+    }
+}
+
 /// Selects the links between `one` and `other`, in both directions.
 #[track_caller]
 pub fn between(one: impl Names, other: impl Names) -> Links {
@@ -189,40 +214,13 @@ impl fmt::Debug for Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Steps that only a scenario file can express have no constructor.
-        let comment = format!("/* {} */", self.step);
-        let ScenarioStep {
-            at,
-            when: None,
-            action: StepAction::Fault(fault, targets),
-            duration,
-            ..
-        } = &self.step
-        else {
-            return f.write_str(&comment);
-        };
-        let (names, links) = (Code(&targets.names()), Code(&targets.links()));
-        match fault {
-            Process(ProcessAction::Signal(_)) => return f.write_str(&comment),
-            Process(action) => write!(f, "{}({names})", action.name())?,
-            PowerOff => write!(f, "power_off({names})")?,
-            Scale(replicas) => write!(f, "scale({names}, {replicas})")?,
-            Reset => write!(f, "reset({links})")?,
-            Link(faults) => match faults[..] {
-                [LinkFault::Cut] => write!(f, "partition({links})")?,
-                [LinkFault::Loss(PacketLoss::Random(loss))] if loss.correlation == 0.0 => {
-                    // Round away the floating-point error of the division.
-                    let percent = (loss.probability * 1e8).round() / 1e6;
-                    write!(f, "loss({percent:?}, {links})")?;
-                }
-                [LinkFault::Latency(delay @ LinkDelay { latency, jitter, .. })]
-                    if delay == (LinkDelay { jitter, ..LinkDelay::steady(latency) }) =>
-                {
-                    write!(f, "latency({}, {}, {links})", Code(&latency), Code(&jitter))?;
-                }
-                _ => return f.write_str(&comment),
-            },
-            _ => return f.write_str(&comment),
+        let ScenarioStep { at, duration, .. } = &self.step;
+        match constructor(&self.step) {
+            Some(code) => f.write_str(&code)?,
+            None => {
+                let step = ScenarioStep { at: Duration::ZERO, duration: None, ..self.step.clone() };
+                write!(f, "step({:?})", format!("{step:#}"))?;
+            }
         }
         if !at.is_zero() {
             write!(f, ".at({})", Code(at))?;
@@ -232,6 +230,36 @@ impl fmt::Display for Fault {
             None => Ok(()),
         }
     }
+}
+
+/// Returns the constructor call for a step, if it has a dedicated constructor.
+fn constructor(step: &ScenarioStep) -> Option<String> {
+    let (None, StepAction::Fault(fault, targets)) = (&step.when, &step.action) else { return None };
+    let (names, links) = (targets.names(), targets.links());
+    let has_constructor = links.to.is_some() && (links.from.is_some() || links.both_ways);
+    let (names, links) = (Code(&names), Code(&links));
+    Some(match fault {
+        Process(ProcessAction::Signal(_)) => return None,
+        Process(action) => format!("{}({names})", action.name()),
+        PowerOff => format!("power_off({names})"),
+        Scale(replicas) => format!("scale({names}, {replicas})"),
+        Reset if has_constructor => format!("reset({links})"),
+        Link(faults) if has_constructor => match faults[..] {
+            [LinkFault::Cut] => format!("partition({links})"),
+            [LinkFault::Loss(PacketLoss::Random(loss))] if loss.correlation == 0.0 => {
+                // Round away the floating-point error of the division.
+                let percent = (loss.probability * 1e8).round() / 1e6;
+                format!("loss({percent:?}, {links})")
+            }
+            [LinkFault::Latency(delay @ LinkDelay { latency, jitter, .. })]
+                if delay == (LinkDelay { jitter, ..LinkDelay::steady(latency) }) =>
+            {
+                format!("latency({}, {}, {links})", Code(&latency), Code(&jitter))
+            }
+            _ => return None,
+        },
+        _ => return None,
+    })
 }
 
 /// Formats a value as the Rust code that constructs it.
@@ -263,24 +291,20 @@ impl fmt::Display for Code<'_, Vec<Located<String>>> {
 
 impl fmt::Display for Code<'_, Links> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Links { from: None, to: Some(names), both_ways: true } => {
-                write!(f, "all_links({})", Code(names))
-            }
-            Links { from: Some(one), to: Some(other), both_ways } => {
+        let Links { from, to, both_ways } = self.0;
+        let to = to.clone().unwrap_or_default();
+        match from {
+            None => write!(f, "all_links({})", Code(&to)),
+            Some(from) => {
                 let word = if *both_ways { "between" } else { "one_way" };
-                write!(f, "{word}({}, {})", Code(one), Code(other))
+                write!(f, "{word}({}, {})", Code(from), Code(&to))
             }
-            // A scenario file can also specify only `to` or only `from`.
-            other => write!(f, "{other:?}"),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use squall_fault::link::PacketProbability;
-
     use super::*;
     use crate::{millis, secs};
 
@@ -311,12 +335,21 @@ mod tests {
     }
 
     #[test]
-    fn fault_with_a_field_that_no_constructor_sets_is_displayed_as_a_comment() {
-        let loss = PacketLoss::Random(PacketProbability { probability: 0.1, correlation: 0.5 });
-        let delay = LinkDelay { correlation: 0.5, ..LinkDelay::steady(secs(1)) };
-        for link_fault in [LinkFault::Loss(loss), LinkFault::Latency(delay)] {
-            let code = fault(StepAction::on_links(link_fault, all_links("a"))).to_string();
-            assert!(code.starts_with("/* ") && code.contains("correlation: 50%"), "{code}");
+    fn fault_without_a_constructor_is_displayed_as_the_step_that_creates_it() {
+        for text in [
+            "{clock: {target: a, offset: 30s}}",
+            "{loss: {percent: 10%, correlation: 50%, target: a}}",
+            "{partition: {to: a}}",
+            "{when: {before: response, call: COMMIT, in: a}, kill: self}",
+            "{http: {target: a, port: 80, side: response, replace: {status: 500}}}",
+            "{disk: {target: a, full: true}}",
+        ] {
+            let code = step(text).to_string();
+            let printed = code.strip_prefix("step(\"").and_then(|it| it.strip_suffix("\")"));
+            assert_eq!(
+                step(&printed.expect(&code).replace("\\n", "\n")).step.to_string(),
+                step(text).step.to_string()
+            );
         }
     }
 }

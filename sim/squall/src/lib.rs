@@ -29,8 +29,8 @@
 //! test.seeds(0..5).run();
 //! ```
 //!
-//! A failing test prints the run report, followed by the failed checks, the faults as code, and the
-//! replay command: `SQUALL_SEED=3 cargo test …`. Set `SQUALL_SEEDS=0..1000` to run more seeds
+//! A failing test prints its checks, an explanation, the faults as code, and the replay
+//! command: `SQUALL_SEED=3 cargo test …`. Set `SQUALL_SEEDS=0..1000` to run more seeds
 //! without changing the source.
 //!
 //! | to define | use |
@@ -69,7 +69,11 @@
 //! | `workload` | clients written in Rust, and their return values |
 //! | `plan` | converts a test to a testbed |
 //! | `images` | image lookup |
+//! | `budget` | generated faults |
 //! | `run` | runs a test for each seed |
+//! | `cores` | shares the cores among the seeds of all tests |
+//! | `shrink` | removes the faults that a failure does not need |
+//! | `output` | the files of a failure |
 //! | `seeds` | selects the seeds from the test or the environment |
 //! | [`failure`] | the failure report and replay command |
 //!
@@ -78,16 +82,19 @@
 // This crate is a public API.
 #![warn(missing_docs)]
 
+mod budget;
 mod client;
+mod cores;
 pub mod failure;
 pub mod fault;
 mod images;
-pub mod invariant;
+mod output;
 mod phase;
 mod plan;
 mod run;
 mod seeds;
 mod service;
+mod shrink;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 mod test;
@@ -95,6 +102,7 @@ mod workload;
 
 use std::time::Duration;
 
+pub use budget::{Budget, FaultSchedule, Faults};
 pub use client::Client;
 pub use failure::Failure;
 pub use fault::Fault;
@@ -102,6 +110,8 @@ pub use http::Method;
 pub use phase::Phase;
 pub use run::Run;
 pub use service::Service;
+/// The built-in invariants. Implement [`invariant::InvariantCheck`] to add your own.
+pub use squall_check as invariant;
 pub use squall_check::Invariant;
 pub use squall_check::verdict::{ExitRule, Recovery};
 #[cfg(feature = "cli")]

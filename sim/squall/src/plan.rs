@@ -12,13 +12,15 @@ use squall_scenario::file::{Scenario, ScenarioStep};
 use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
 use squall_testbed::{OpenError, Project, Testbed};
 
+use crate::cores::Permit;
 use crate::failure::Failure;
 use crate::fault::Fault;
 use crate::run::TestOutput;
 use crate::workload::WorkloadSlot;
 use crate::{Test, images, phase};
 
-/// For a test without phases, the time that the scenario continues after the last fault.
+/// For a test without phases, the time that the scenario continues after the last fault and the recovery
+/// time of its invariants.
 const QUIET: Duration = Duration::from_secs(10);
 
 impl Test {
@@ -38,6 +40,31 @@ impl Test {
         Ok(programs)
     }
 
+    /// Returns the written faults, and those of the schedules.
+    pub(crate) fn all_faults(
+        &self,
+        programs: &ProgramRegistry,
+    ) -> Result<Vec<(Origin, Fault)>, Failure> {
+        let mut faults = self.faults.clone();
+        for schedule in &self.schedules {
+            let has_expectations = self.scenario.phases.iter().any(|it| !it.expect.is_empty());
+            let scenario = Scenario {
+                phases: vec![schedule.phase(has_expectations)?],
+                ..self.scenario.clone()
+            };
+            // Opening the testbed may run the baseline.
+            let _permit = Permit::acquire(0);
+            let testbed = self.open(programs, scenario, self.problems.clone(), true)?;
+            let (generated, notes) = (generated_faults(&testbed, schedule.seed), testbed.notes());
+            if generated.is_empty() && !notes.is_empty() {
+                return Err(Failure::Input(Diagnostic::new(notes.join("\n")).into()));
+            }
+            notes.iter().for_each(|note| println!("note: {note}"));
+            faults.extend(generated.into_iter().map(|fault| self.locate(fault)));
+        }
+        Ok(faults)
+    }
+
     /// Validates the test and opens it with these faults. If `explore` is true, seeds generate further
     /// faults within the budgets of a scenario file.
     pub(crate) fn testbed(
@@ -46,7 +73,17 @@ impl Test {
         faults: &[(Origin, Fault)],
         explore: bool,
     ) -> Result<Testbed, Failure> {
-        let (scenario, mut problems) = self.scenario(faults);
+        let (scenario, problems) = self.scenario(faults);
+        self.open(programs, scenario, problems, explore)
+    }
+
+    fn open(
+        &self,
+        programs: &ProgramRegistry,
+        scenario: Scenario,
+        mut problems: Vec<Diagnostic>,
+        explore: bool,
+    ) -> Result<Testbed, Failure> {
         // Discovery replaces everything except the system.
         let has_additions = self.from_file.as_ref().is_some_and(|read| {
             scenario != Scenario { system: scenario.system.clone(), ..read.clone() }
@@ -120,8 +157,9 @@ impl Test {
             report_error(&service.origin, message, "add it to the Compose file");
         }
         if scenario.phases.is_empty() {
-            let ends = self.faults.iter().map(|(_, fault)| fault.end());
-            let quiet = ends.max().unwrap_or_default() + QUIET;
+            let ends = faults.iter().map(|(_, fault)| fault.end());
+            let recovery = scenario.invariants.iter().filter_map(|it| Some(it.recovery_time()?.0));
+            let quiet = ends.max().unwrap_or_default() + recovery.max().unwrap_or_default() + QUIET;
             let duration = self.duration.unwrap_or(quiet);
             let phase = phase::phase("main", duration, start.line);
             scenario.phases.push(phase);

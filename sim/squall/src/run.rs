@@ -3,22 +3,23 @@
 //! Each run needs a new process because libraries may send process-wide counters, as tokio-postgres
 //! does in statement names. A second run in the same process would differ from the first.
 
+use std::collections::BTreeMap;
 use std::io::Write;
-use std::time::{Duration, Instant};
+use std::ops::Range;
+use std::time::Duration;
 
-use squall_explore::isolated::{self, ChildLimits, ChildOutcome};
-use squall_explore::shrink::minimize;
+use squall_explore::isolated::{self, ChildLimits, ChildOutcome, ForkError, TestPool};
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::untrusted::printable;
-use squall_record::{Invariant, RunRecord, Signature, Summary, Verdict};
-use squall_scenario::ProgramRegistry;
+use squall_record::{Invariant, RunRecord, Summary, Verdict};
 use squall_testbed::{Frontend, PlannedRun, Testbed};
 
+use crate::cores::Permit;
 use crate::failure::{Failed, Failure, Replay};
 use crate::plan::generated_faults;
 use crate::workload::{Workload, WorkloadSlot, WorkloadValue};
-use crate::{Fault, Test, seeds};
+use crate::{Fault, Test, output, seeds};
 
 /// A user check that panics on failure.
 pub(crate) type RunCheck = Box<dyn Fn(&Run) + Send + Sync>;
@@ -28,9 +29,6 @@ const LOGS: &str = "SQUALL_LOGS";
 
 /// Real-time limit for one run. The engine's watchdog detects a blocked run much sooner.
 const REAL_TIME_MAX: Duration = Duration::from_secs(1_200);
-
-/// Real-time limit for shrinking the faults of a failed run.
-const SHRINK_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A completed run, passed to [`Test::check`].
 pub struct Run {
@@ -61,63 +59,118 @@ impl Test {
     ///
     /// # Panics
     ///
-    /// Panics if the test is invalid, or at the first seed that fails. The message contains that
-    /// run's report and a reduced set of faults that still causes the failure.
+    /// Panics if the test is invalid, or if a seed fails. The message explains the failure of the lowest
+    /// such seed, with a reduced set of faults that still causes it.
     #[track_caller]
     pub fn run(&self) {
-        let result = self.registry().and_then(|programs| match self.run_seeds(&programs) {
-            Err(Failure::Seed(failed)) => Err(Failure::Seed(self.shrink_faults(&programs, failed))),
-            result => result,
-        });
-        if let Err(failure) = result {
+        if let Err(failure) = self.run_seeds().map_err(|it| self.explain(it, true)) {
             panic!("{failure}");
         }
     }
 
-    /// Runs the test for each seed, stopping at the first failure. Returns the record of the last
-    /// run.
+    /// Like [`Test::run`], but returns the failure and keeps all faults. Returns the record of the last
+    /// seed.
     ///
     /// # Errors
     ///
     /// - [`Failure::Input`] if the test or its files are invalid, or if discovery or the baseline run
     ///   has no usable result.
     /// - [`Failure::Simulator`] if the engine's self-test fails.
-    /// - [`Failure::Seed`] with the details of the first failed run.
+    /// - [`Failure::Seed`] with the details of the lowest failing seed.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        self.run_seeds(&self.registry()?)
+        self.run_seeds().map_err(|failure| self.explain(failure, false))
     }
 
-    fn run_seeds(&self, programs: &ProgramRegistry) -> Result<RunRecord, Failure> {
+    pub(crate) fn run_seeds(&self) -> Result<RunRecord, Failure> {
         let env = |key: &str| std::env::var(key).ok();
         let seeds = seeds::select(self.seeds.clone(), env).map_err(Diagnostics::from)?;
-        let testbed = self.testbed(programs, &self.faults, true)?;
+        let programs = self.registry()?;
+        let faults = self.all_faults(&programs)?;
+        let testbed = self.testbed(&programs, &faults, true)?;
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
-        let mut last = None;
-        for seed in seeds {
-            let result = self.run_seed(&testbed, &self.faults, seed);
-            check_trace(&result);
-            last = Some(result?);
+        let mut result = self.run_in_parallel(&testbed, &faults, seeds);
+        check_trace(&result);
+        if let Err(Failure::Seed(failed)) = &mut result {
+            let trace_hash = failed.cause.as_ref().ok().map(|it| &*it.summary.trace_hash);
+            failed.replay = Replay::for_current_test(Some(failed.seed), trace_hash);
         }
-        last.ok_or_else(|| Failure::Input(Diagnostic::new("no seed was run").into()))
+        result
     }
 
-    /// Runs one seed in a child process.
-    fn run_seed(
+    /// Traces the lost and duplicated values of a failed run, and saves its files.
+    pub(crate) fn explain(&self, failure: Failure, shrinks: bool) -> Failure {
+        let Failure::Seed(mut failed) = failure else { return failure };
+        let Ok(programs) = self.registry() else { return Failure::Seed(failed) };
+        if shrinks {
+            failed = self.shrink_faults(&programs, failed);
+        }
+        let faults = Vec::from_iter(failed.faults.iter().map(|it| self.locate(it.clone())));
+        if let Ok(record) = &mut failed.cause {
+            if record.anomalous_writes().next().is_some()
+                && let Ok(testbed) = self.testbed(&programs, &faults, false)
+                && let Ok(run) = testbed.plan(Some(failed.seed))
+            {
+                // Without the traces, the explanation lists the operations.
+                let _permit = Permit::acquire(0);
+                let traces = isolated::run_in_test(&limits(), || {
+                    enter_namespace(&run);
+                    run.trace_values(record).unwrap_or_default()
+                });
+                record.value_traces =
+                    traces.ok().and_then(|it| it.value().ok()).unwrap_or_default();
+            }
+            failed.report = output::save(record);
+        }
+        Failure::Seed(failed)
+    }
+
+    /// Runs each seed in a child process. Returns the failure of the lowest seed, or else the record of the
+    /// last one, so the result does not depend on the number of cores.
+    pub(crate) fn run_in_parallel(
+        &self,
+        testbed: &Testbed,
+        faults: &[(Origin, Fault)],
+        mut seeds: Range<u64>,
+    ) -> Result<RunRecord, Failure> {
+        let fork_error = |error: ForkError| Diagnostics::from(Diagnostic::new(chain(&error)));
+        let (mut pool, mut permits, last) =
+            (TestPool::new(limits()), BTreeMap::new(), seeds.end.checked_sub(1));
+        let mut result = Err(Failure::Input(Diagnostic::new("no seed was run").into()));
+        while !seeds.is_empty() || !permits.is_empty() {
+            while !seeds.is_empty()
+                && let Some(permit) = Permit::acquire(permits.len())
+                && let Some(seed) = seeds.next()
+            {
+                let run = testbed.plan(Some(seed))?;
+                pool.start(seed, move || self.run_in_process(run.clone())).map_err(fork_error)?;
+                permits.insert(seed, permit);
+            }
+            let Some((seed, outcome)) = pool.wait().map_err(fork_error)? else { continue };
+            permits.remove(&seed);
+            let ended = self.evaluate(testbed, faults, seed, outcome);
+            if ended.is_err() {
+                seeds = 0..0;
+                pool.retain(|other| *other < seed);
+                permits.retain(|other, _| *other < seed);
+            }
+            if ended.is_err() || Some(seed) == last {
+                result = ended;
+            }
+        }
+        result
+    }
+
+    /// Converts the outcome of a seed's child process to its result.
+    fn evaluate(
         &self,
         testbed: &Testbed,
         faults: &[(Origin, Fault)],
         seed: u64,
+        outcome: ChildOutcome<Result<RunRecord, String>>,
     ) -> Result<RunRecord, Failure> {
-        let run = testbed.plan(Some(seed))?;
-        let limits = ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() };
-        let result = isolated::run_in_test(&limits, || self.run_in_process(run.clone()));
-        let cause = match result.map(ChildOutcome::value) {
-            Ok(Ok(result)) => result,
-            Ok(Err((failure_summary, details))) => {
-                Err(run.plan.secrets.masked(format!("{failure_summary}\n{details}").trim_end()))
-            }
-            Err(error) => Err(chain(&error)),
-        };
+        let cause = outcome.value().unwrap_or_else(|(why, output)| {
+            Err(testbed.base().secrets.masked(format!("{why}\n{output}").trim_end()))
+        });
         if let Ok(record) = &cause
             && std::env::var_os(LOGS).is_some()
         {
@@ -125,12 +178,10 @@ impl Test {
         }
         let summary = cause.as_ref().ok().map(|record| &record.summary);
         let mismatch = summary.and_then(|summary| self.mismatch(summary));
-        let replay = Replay::for_current_test(Some(seed), summary.map(|it| &*it.trace_hash));
         match cause {
             Ok(record) if mismatch.is_none() => Ok(record),
             cause => Err(Failure::Seed(Box::new(Failed {
                 test: self.scenario.name.clone(),
-                description: self.scenario.description.clone(),
                 seed,
                 cause,
                 mismatch: mismatch.filter(|_| self.scenario.verdict != Verdict::Passed),
@@ -139,7 +190,8 @@ impl Test {
                     .map(|(_, fault)| fault.clone())
                     .chain(generated_faults(testbed, seed))
                     .collect(),
-                replay,
+                replay: Replay::default(),
+                report: None,
             }))),
         }
     }
@@ -157,9 +209,7 @@ impl Test {
 
     /// Runs one seed in the current process and evaluates the checks.
     fn run_in_process(&self, mut run: PlannedRun) -> Result<RunRecord, String> {
-        if !run.plan.inputs.guests.is_empty() {
-            squall_guest::become_root();
-        }
+        enter_namespace(&run);
         let slots: Vec<WorkloadSlot> =
             self.workloads.iter().map(|_| WorkloadSlot::default()).collect();
         run.plan.workloads = self.workloads(&slots);
@@ -178,34 +228,16 @@ impl Test {
         }
         run.record
     }
+}
 
-    /// Shrinks a failure by removing the faults that are not needed to reproduce it. The other
-    /// reductions of `squall shrink` would change parts of the test that the output does not show.
-    fn shrink_faults(&self, programs: &ProgramRegistry, failed: Box<Failed>) -> Box<Failed> {
-        let Some(signature) = signatures(&failed).into_iter().next() else {
-            return failed;
-        };
-        let (started, all) = (Instant::now(), failed.faults.clone());
-        let mut smallest = failed;
-        minimize(all.len(), |kept| {
-            if started.elapsed() > SHRINK_TIME_MAX {
-                return false;
-            }
-            let located = |fault: &Fault| {
-                (Origin::new(self.scenario.file.clone(), fault.step.line), fault.clone())
-            };
-            let faults = Vec::from_iter(kept.iter().map(|index| located(&all[*index])));
-            let testbed = self.testbed(programs, &faults, false);
-            match testbed.and_then(|testbed| self.run_seed(&testbed, &faults, smallest.seed)) {
-                Err(Failure::Seed(failed)) if signatures(&failed).contains(&signature) => {
-                    // The command replays the run with all faults.
-                    *smallest = Failed { replay: smallest.replay.clone(), ..*failed };
-                    true
-                }
-                _ => false,
-            }
-        });
-        smallest
+fn limits() -> ChildLimits {
+    ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() }
+}
+
+/// Makes a child process the root of a user namespace, if the run has guests.
+fn enter_namespace(run: &PlannedRun) {
+    if !run.plan.inputs.guests.is_empty() {
+        squall_guest::become_root();
     }
 }
 
@@ -235,11 +267,6 @@ fn check_trace(result: &Result<RunRecord, Failure>) {
             "warning: not reproduced: the trace is {trace_hash}, not {expected}; the code, its inputs or the machine differ"
         ));
     }
-}
-
-fn signatures(failed: &Failed) -> Vec<Signature> {
-    let record = failed.cause.as_ref();
-    record.map_or(Vec::new(), |record| Signature::all(&record.summary))
 }
 
 fn evaluate_check((name, check): &(String, RunCheck), run: &Run) -> Invariant {

@@ -14,44 +14,52 @@
 //! });
 //! ```
 //!
-//! A failing schedule is shrunk, and printed with its report, its faults as code, and its seed. The
+//! A failing case is shrunk, and printed with its explanation, its faults as code, and its seed. The
 //! cases are deterministic ([`config`]), so the same command finds the same failure again.
+
+mod load;
 
 use std::cell::RefCell;
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, TestCaseError, TestRunner};
+use proptest::test_runner::{Config, FileFailurePersistence, RngSeed, TestCaseError, TestRunner};
 
-pub use squall_explore::strategies::{Budget, config, load, pace};
-/// The types of [`Budget::kinds`].
-pub use squall_fault as kinds;
+pub use crate::Budget;
+pub use load::{load, pace};
 
 use crate::failure::Replay;
-use crate::{Diagnostic, Failure, Fault, Test};
+use crate::{Diagnostic, Failure, FaultSchedule, Test, output};
 
-/// Returns a proptest strategy that generates fault schedules within the limits of `budget`, for
-/// use with [`Test::faults`].
-pub fn faults(budget: Budget) -> impl Strategy<Value = Vec<Fault>> + Clone {
-    let steps = squall_explore::strategies::faults(budget);
-    steps.prop_map(|steps| steps.into_iter().map(Fault::generated).collect())
+/// Generates fault schedules within `budget`, for [`Test::faults`]. [`for_all`] and [`Test::run`] remove
+/// the faults that a failure does not need.
+pub fn faults(budget: Budget) -> impl Strategy<Value = FaultSchedule> + Clone {
+    any::<u64>().no_shrink().prop_map(move |seed| budget.schedule(seed))
+}
+
+/// Returns a configuration with `cases` cases from a fixed seed; `PROPTEST_RNG_SEED` is ignored. A failing
+/// case is saved in `proptest-regressions/TEST.txt`, and runs first from then on.
+pub fn config(cases: u32, seed: u64) -> Config {
+    // proptest requires a static path.
+    let path = format!("proptest-regressions/{}.txt", output::file_stem()).leak();
+    Config {
+        cases,
+        rng_seed: RngSeed::Fixed(seed),
+        failure_persistence: Some(Box::new(FileFailurePersistence::Direct(path))),
+        max_shrink_iters: 200,
+        ..Config::default()
+    }
 }
 
 /// Builds and runs a test for each value that `strategy` generates.
 ///
 /// # Panics
 ///
-/// Panics with the report of the smallest failing case.
+/// Panics with the report of the smallest failing case. An invalid test, or one that needs something that
+/// Squall does not support, stops at once.
 #[track_caller]
 pub fn for_all<S: Strategy>(config: Config, strategy: S, test: impl Fn(S::Value) -> Test) {
-    let cases = config.cases;
-    match try_for_all(config, strategy, test) {
-        Ok(()) => {}
-        Err(Failure::Seed(failed)) => panic!(
-            "one of {cases} cases failed; this is the shrunk case\n\
-             (to run it alone, copy its faults into a test with `seeds({})`)\n{failed}",
-            failed.seed
-        ),
-        Err(failure) => panic!("{failure}"),
+    if let Err(failure) = try_for_all(config, strategy, test) {
+        panic!("{failure}");
     }
 }
 
@@ -67,21 +75,34 @@ pub fn try_for_all<S: Strategy>(
     test: impl Fn(S::Value) -> Test,
 ) -> Result<(), Failure> {
     // proptest runs progressively smaller cases, so the last failure is the smallest.
-    let smallest = RefCell::new(None);
+    let smallest = RefCell::new(None::<(Test, Failure)>);
+    let is_fatal =
+        |failure: &Failure| !matches!(failure, Failure::Seed(it) if !it.is_unsupported());
     let result = TestRunner::new(config).run(&strategy, |value| {
-        let Err(failure) = test(value).try_run() else {
+        let mut smallest = smallest.borrow_mut();
+        if smallest.as_ref().is_some_and(|(_, failure)| is_fatal(failure)) {
             return Ok(());
-        };
-        smallest.replace(Some(failure));
-        Err(TestCaseError::fail("the test failed"))
-    });
-    match (result, smallest.into_inner()) {
-        (Ok(()), _) => Ok(()),
-        (Err(_), Some(Failure::Seed(mut failed))) => {
-            failed.replay = Replay::for_current_test(None, None);
-            Err(Failure::Seed(failed))
         }
-        (Err(_), Some(failure)) => Err(failure),
-        (Err(error), None) => Err(Failure::Input(Diagnostic::new(error.to_string()).into())),
+        let test = test(value);
+        match test.run_seeds() {
+            Ok(_) => Ok(()),
+            Err(failure) if is_fatal(&failure) => {
+                // A smaller case that cannot run does not replace a failure.
+                smallest.get_or_insert((test, failure));
+                Ok(())
+            }
+            Err(failure) => {
+                *smallest = Some((test, failure));
+                Err(TestCaseError::fail("the test failed"))
+            }
+        }
+    });
+    let Some((test, mut failure)) = smallest.into_inner() else {
+        return result.map_err(|error| Failure::Input(Diagnostic::new(error.to_string()).into()));
+    };
+    if let Failure::Seed(failed) = &mut failure {
+        failed.replay = Replay::for_current_test(None, None);
     }
+    let shrinks = !is_fatal(&failure);
+    Err(test.explain(failure, shrinks))
 }

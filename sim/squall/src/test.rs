@@ -27,6 +27,7 @@ use squall_scenario::file::{
 };
 use squall_scenario::{ProjectPermissions, Scenario};
 
+use crate::budget::{FaultSchedule, Faults};
 use crate::client::{self, Client};
 use crate::fault::Fault;
 use crate::phase::{self, Phase};
@@ -49,6 +50,7 @@ pub struct Test {
     pub(crate) services: Vec<compose::ComposeService>,
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
     pub(crate) faults: Vec<(Origin, Fault)>,
+    pub(crate) schedules: Vec<FaultSchedule>,
     pub(crate) duration: Option<Duration>,
     pub(crate) workloads: Vec<(Located<String>, AsyncWork)>,
     pub(crate) checks: Vec<(String, RunCheck)>,
@@ -138,20 +140,24 @@ impl Test {
     /// there are any. The result must match the file's `expected` verdict and failures.
     #[track_caller]
     pub fn from_file(path: impl AsRef<Path>) -> Self {
-        Self::open(path.as_ref(), None)
+        Self::from_file_with(path, None, &InvariantRegistry::default())
     }
 
     /// Like [`Test::from_file`], with one of the file's `variants`.
     #[track_caller]
     pub fn from_variant(path: impl AsRef<Path>, variant: &str) -> Self {
-        Self::open(path.as_ref(), Some(variant))
+        Self::from_file_with(path, Some(variant), &InvariantRegistry::default())
     }
 
+    /// Like [`Test::from_file`] or [`Test::from_variant`], for a file that names your own invariants.
     #[track_caller]
-    fn open(path: &Path, variant: Option<&str>) -> Self {
-        let mut invariants = InvariantRegistry::default();
-        crate::invariant::register(&mut invariants);
-        match Scenario::open_as(path, variant, &invariants) {
+    pub fn from_file_with(
+        path: impl AsRef<Path>,
+        variant: Option<&str>,
+        invariants: &InvariantRegistry,
+    ) -> Self {
+        let path = path.as_ref();
+        match Scenario::open_as(path, variant, invariants) {
             Ok(scenario) => Self {
                 from_file: Some(scenario.clone()),
                 directory: Some(directory(path)),
@@ -172,6 +178,7 @@ impl Test {
             services: Vec::new(),
             programs: BTreeMap::new(),
             faults: Vec::new(),
+            schedules: Vec::new(),
             duration: None,
             workloads: Vec::new(),
             checks: Vec::new(),
@@ -304,12 +311,10 @@ impl Test {
         self
     }
 
-    /// Adds several faults, such as those that `strategies::faults` generates.
+    /// Adds several faults, or those of a [`FaultSchedule`].
     #[track_caller]
-    pub fn faults<F: Into<Fault>>(&mut self, faults: impl IntoIterator<Item = F>) -> &mut Self {
-        for fault in faults {
-            self.fault(fault);
-        }
+    pub fn faults(&mut self, faults: impl Faults) -> &mut Self {
+        faults.add_to(self);
         self
     }
 
@@ -337,7 +342,8 @@ impl Test {
         self
     }
 
-    /// Sets the duration of a test without phases. Default: until 10s after the last fault ends.
+    /// Sets the duration of a test without phases. Default: until the last fault has ended, plus the
+    /// longest `within` of an invariant, plus 10s.
     pub fn duration(&mut self, duration: Duration) -> &mut Self {
         self.duration = Some(duration);
         self
@@ -377,7 +383,7 @@ impl Test {
         self
     }
 
-    /// Sets the seeds, which run in order until one fails. Default: the `seed` of the scenario
+    /// Sets the seeds, which run in parallel until one fails. Default: the `seed` of the scenario
     /// file, or else 0 to 9. The environment variables `SQUALL_SEED=17` and `SQUALL_SEEDS=0..1000`
     /// override this.
     #[track_caller]

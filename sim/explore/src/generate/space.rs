@@ -173,7 +173,9 @@ impl<'a> TargetGroup<'a> {
                 && !(budget.services.is_empty() && layout.workload_hosts.contains(&unit.name))
         };
         let members = |test: &dyn Fn(&OutlineUnit) -> bool| -> Vec<String> {
-            let pods = layout.services.iter().filter(|unit| test(unit)).flat_map(|unit| &unit.pods);
+            let pods = layout.services.iter().flat_map(|unit| {
+                unit.pods.iter().filter(move |pod| test(unit) || is_named(budget, pod))
+            });
             pods.filter(|pod| set.members.contains(pod)).cloned().collect()
         };
         let (eligible, killable) = (members(&is_eligible), members(&is_killable));
@@ -203,7 +205,7 @@ impl<'a> TargetGroup<'a> {
     }
 }
 
-/// Returns true if `services` has this exact name, as roles and jobs require.
+/// Returns true if `services` has this exact name, as roles, jobs and replicas require.
 fn is_named(budget: &ExploreBudget, name: &str) -> bool {
     budget.services.iter().any(|pattern| pattern.value == name)
 }

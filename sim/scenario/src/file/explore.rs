@@ -48,7 +48,7 @@ pub struct ExploreBudget {
     /// Fault kinds that are not generated, such as `[split, failpoint]`. Default: none.
     #[serde(with = "As::<NonEmptyList<FaultKind>>")]
     pub except: Vec<FaultKind>,
-    /// Services or roles that faults may target. Service names may contain `*`. Default: all but
+    /// Services, replicas or roles that faults may target. Service names may contain `*`. Default: all but
     /// jobs and test clients.
     #[serde(with = "As::<RawNames>")]
     pub services: Vec<Located<String>>,

@@ -174,10 +174,13 @@ impl FaultTargets {
     }
 }
 
-/// Formats the step as one line of YAML: `at: 2s, kill: db`.
+/// Formats the step as one line of YAML: `at: 2s, kill: db`. `{:#}` keeps the line breaks, and can be parsed.
 impl fmt::Display for ScenarioStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = squall_yaml::write(&to_raw(self, &[]).value).map_err(|_| fmt::Error)?;
+        if f.alternate() {
+            return f.write_str(text.trim_end());
+        }
         f.write_str(&text.trim_end().replace('\n', ", "))
     }
 }

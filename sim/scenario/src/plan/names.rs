@@ -219,7 +219,8 @@ impl TargetLookup<'_> {
             }
         }
         for pattern in &budget.services {
-            if !self.is_role(pattern) {
+            let is_container = self.outline.units.iter().any(|it| it.pods.contains(pattern));
+            if !self.is_role(pattern) && !is_container {
                 self.pattern(pattern);
             }
         }

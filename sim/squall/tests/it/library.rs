@@ -2,8 +2,8 @@
 
 use axum::Router;
 use axum::routing::get;
-use squall::fault::{all_links, between, kill, loss, partition, pause, restart};
-use squall::invariant::{EveryRequestAnswered, NoFailedRequest, Recovers};
+use squall::fault::{all_links, between, kill, loss, partition, pause, restart, step};
+use squall::invariant::{BalancedAfterRecovery, EveryRequestAnswered, NoFailedRequest, Recovers};
 use squall::record::{Event, ProcessAction};
 use squall::{Diagnostic, Diagnostics, Failure, Host, ProcessSpec, Program, ProgramInfo};
 use squall::{Shutdown, Test, millis, secs};
@@ -143,14 +143,15 @@ fn failure_report_shows_the_check_seed_faults_and_replay_command() {
             "hello, seed 4\n",
             "FAIL   success in \"main\"   expected 100%: ",
             "FAIL   no-failed-request",
-            " api-1: paused\n",
+            "a request failed: timeout\n",
             "  faults:\n    test.fault(pause(\"api-1\").at(millis(2500)).lasting(secs(3)));\n    \
-             test.fault(loss(12.5, between(\"load\", \"api\")).lasting(secs(1)));\n  replay: ",
+             test.fault(loss(12.5, between(\"load\", \"api\")).lasting(secs(1)));\n  report: ",
         ],
     );
     assert!(text.contains("replay: SQUALL_SEED=4 SQUALL_TRACE="), "{text}");
     let replay = " cargo test -p squall -- --exact library::failure_report_shows_the_check_seed_faults_and_replay_command";
     assert!(text.ends_with(replay), "{text}");
+    assert!(text.lines().count() <= 20, "{text}");
     assert!(!text.contains('\u{1b}'), "no colours in a panic's text");
 }
 
@@ -206,7 +207,7 @@ fn same_seed_has_the_same_trace_on_parallel_threads() {
 }
 
 #[test]
-fn seeds_run_in_order_until_one_fails() {
+fn lowest_seed_that_fails_is_reported() {
     let mut test = hello();
     test.check("before the fourth", |run| assert!(run.seed < 13));
     assert_contains(&fails(test.seeds(10..20)), &["hello, seed 13\n"]);
@@ -291,4 +292,71 @@ fn all_requests_of_randomly_generated_clients_succeed_without_faults() {
         test.clients(clients).seeds(0);
         test
     });
+}
+
+#[test]
+fn run_lasts_as_long_as_its_invariants_need() {
+    let mut test = hello_with_rate(20);
+    test.fault(kill("api-2").at(secs(1)).lasting(secs(1)));
+    test.invariant(Recovers::default()).invariant(BalancedAfterRecovery::default());
+    test.seeds(0).run();
+}
+
+#[test]
+fn any_step_of_a_scenario_file_is_a_fault() {
+    let mut test = hello();
+    test.fault(step("http: {target: api, port: 80, abort: true}").at(secs(1)).lasting(secs(2)));
+    test.invariant(NoFailedRequest).seeds(0);
+    assert_contains(&fails(&test), &["FAIL   no-failed-request", "test.fault(step(\"http: "]);
+    let line = line!();
+    test.fault(step("clock: {target: apo, offset: 1s}"));
+    assert_contains(&fails(&test), &[&format!("library.rs:{}: no service `apo`", line + 1)]);
+}
+
+#[test]
+fn budget_can_target_one_replica() {
+    let budget = squall::Budget::new(["api-2"], secs(10)).with("faults: [kill]");
+    let record =
+        hello().faults(budget.schedule(1)).seeds(0).try_run().unwrap_or_else(|it| panic!("{it}"));
+    let killed = Vec::from_iter(record.events.iter().filter(|it| it.event.is(ProcessAction::Kill)));
+    assert!(
+        !killed.is_empty() && killed.iter().all(|it| it.host.as_str() == "api-2"),
+        "{killed:?}"
+    );
+    let impossible = budget.clone().with("faults: [split]").schedule(1);
+    assert_contains(&fails(hello().faults(impossible)), &["`split` is never generated"]);
+    let invalid = budget.with("model: [crush]").schedule(1);
+    assert_contains(&fails(hello().faults(invalid)), &["library.rs:", "crush"]);
+}
+
+#[test]
+#[cfg(feature = "proptest")]
+fn unsupported_statement_stops_a_property_test_at_once() {
+    use squall::strategies::{Budget, config, faults, try_for_all};
+    let cases = std::cell::Cell::new(0);
+    let failure = try_for_all(
+        config(10, 1),
+        faults(Budget::new(["db"], secs(1)).with("faults: [pause]")),
+        |faults| {
+            cases.set(cases.get() + 1);
+            let mut test = Test::new("savepoint");
+            test.image("db", "postgres:16").env("POSTGRES_HOST_AUTH_METHOD", "trust");
+            test.use_implementation("db", "emulator").faults(faults).seeds(0);
+            test.workload("client", async |host: Host| {
+                tokio::time::sleep(secs(5)).await;
+                let config = "postgres://postgres@db".parse().unwrap();
+                let connect =
+                    squall_clients::postgres::connect(&host.net, &config, tokio_postgres::NoTls);
+                let (client, connection) = connect.await.unwrap();
+                tokio::spawn(connection);
+                client.batch_execute("BEGIN; SAVEPOINT a").await.is_ok()
+            });
+            test
+        },
+    );
+    assert_contains(
+        &failure.unwrap_err().to_string(),
+        &["SAVEPOINT", "test.use_implementation(\"db\", \"image\");"],
+    );
+    assert_eq!(cases.get(), 1);
 }

@@ -34,7 +34,11 @@ fn report_shows_example_responses_by_status() {
     });
     assert_contains(
         &fails(&test),
-        &["responses", "422: the shop is closed\n", "done: 3 responses 422 (the shop is closed)"],
+        &[
+            "responses",
+            "got 422 the shop is closed\n",
+            "done: 3 responses 422 (the shop is closed)",
+        ],
     );
 }
 

@@ -56,8 +56,7 @@ fn acknowledging_before_replication_is_reported_as_a_lost_note() {
     }
 }
 
-/// Returns a fault budget that allows up to four faults of any kind on the primary, the backup or
-/// their links.
+/// Returns a budget for the faults of the default model on the primary, the backup and their links.
 fn fault_budget() -> Budget {
     Budget::new(["primary", "backup"], secs(10))
 }
@@ -73,7 +72,10 @@ fn no_acknowledged_note_is_lost_under_random_faults() {
 
 #[test]
 fn fault_schedule_that_loses_a_note_shrinks_to_one_fault() {
-    let found = try_for_all(config(12, 1), faults(fault_budget()), |faults| {
+    // The failure is expected, so it is not saved in `proptest-regressions`.
+    let mut config = config(12, 1);
+    config.failure_persistence = None;
+    let found = try_for_all(config, faults(fault_budget()), |faults| {
         let mut test = notes(Acknowledge::Early);
         test.faults(faults).seeds(0..2);
         test

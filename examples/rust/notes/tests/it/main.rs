@@ -1,4 +1,4 @@
-//! Fault tests for the notes service: a minimal test, and a bug that proptest shrinks.
+//! Fault tests for the notes service: a minimal test, and a bug that proptest finds.
 #![allow(clippy::unwrap_used)]
 
 mod faults;
