@@ -11,6 +11,9 @@ use crate::time::clock;
 /// A contact within this time before a fault or a failed request belongs to the traffic of that moment.
 const RECENT_US: u64 = 10_000_000;
 
+/// The shortest latency of a request that has waited for a timeout.
+const WAIT_MIN_US: u64 = 100_000;
+
 const LOG_LINES_MAX: usize = 3;
 const LOG_CHARS_MAX: usize = 240;
 
@@ -70,9 +73,10 @@ impl<'a> LastContacts<'a> {
         let disconnected = services.clone().find_map(|service| {
             let peers = self.lost_peers(service, fault_us, recent_us);
             let peer = *peers.iter().find(|peer| targets.contains(*peer))?;
-            let attempts =
-                [ContactKind::Request, ContactKind::Failure].map(|it| self.last(service, peer, it));
-            Some(if attempts.iter().any(|at_us| *at_us > Some(recent_us)) {
+            let is_recent = |kind| self.last(service, peer, kind) > Some(recent_us);
+            // A request that fails immediately has not waited for the peer.
+            let has_waited = request.latency_us >= WAIT_MIN_US && is_recent(ContactKind::Request);
+            Some(if has_waited || is_recent(ContactKind::Failure) {
                 FailingService::Unresponsive { service: peer, caller: service }
             } else {
                 FailingService::Disconnected { service, peer }

@@ -79,11 +79,19 @@ impl<'a> TracedValue<'a> {
 
     /// Explains a duplicate by the first hop that was repeated during a fault, or else at all.
     pub(super) fn explain_duplicate(&self) -> Explanation {
-        let mut by_services: BTreeMap<_, Vec<&Hop>> = BTreeMap::new();
-        for hop in self.trail.transfers().filter(|hop| hop.arrived_us.is_some()) {
-            by_services.entry(self.services(hop)).or_default().push(hop);
+        let arrived = Vec::from_iter(self.trail.transfers().filter(|hop| hop.arrived_us.is_some()));
+        let repeats = |key: &dyn Fn(&Hop) -> (String, String)| {
+            let mut groups: BTreeMap<_, Vec<&Hop>> = BTreeMap::new();
+            arrived.iter().for_each(|hop| groups.entry(key(hop)).or_default().push(hop));
+            Vec::from_iter(groups.into_values().filter(|all| all.len() > 1))
+        };
+        let name = |host: &Name| self.service(host).to_owned();
+        let mut repeated = repeats(&|hop| (name(&hop.from), name(&hop.to)));
+        // A proxy may send the write to a second service, which stores it in the same place.
+        if repeated.is_empty() && !repeats(&|hop| (String::new(), name(&hop.to))).is_empty() {
+            repeated = repeats(&|hop| (name(&hop.from), String::new()));
         }
-        let repeated = by_services.into_values().filter(|all| all.len() > 1).map(|all| {
+        let repeated = repeated.into_iter().map(|all| {
             let (first, to_us) = (all[0], all[1].sent_us);
             let peers = BTreeSet::from([&first.to]);
             let mut faults = self.faults(&first.from, &peers, first.sent_us, to_us);
@@ -103,9 +111,12 @@ impl<'a> TracedValue<'a> {
                 Vec::new(),
             );
         };
-        let (from, to) = self.services(all[0]);
-        let again =
-            format!("{} again; {to} received it {} times", self.describe(all[1]), all.len());
+        let (from, to) = self.services(all[1]);
+        let again = if self.service(&all[0].to) == to {
+            format!("{} again; {to} received it {} times", self.describe(all[1]), all.len())
+        } else {
+            format!("{} again", self.describe(all[1]))
+        };
         let timeline = vec![(all[0].sent_us, self.describe(all[0])), (all[1].sent_us, again)];
         self.explain(
             format!("{from} repeats a write, and {to} applies it again"),
