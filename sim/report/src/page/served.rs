@@ -56,6 +56,8 @@ impl<'a> ServedCounts<'a> {
         let phases = &record.summary.phases;
         let from_ms = phases.first().map_or(0, |phase| phase.from_ms);
         let to_ms = phases.last().map_or(0, |phase| phase.to_ms);
+        // The quiet period and the final reads follow the last phase.
+        let to_ms = record.requests.iter().fold(to_ms, |max, it| max.max(it.sent_us / 1000));
         let long_enough = |step: &&u64| (to_ms - from_ms) / **step <= COLUMNS_MAX;
         let step_ms = STEPS_MS.iter().find(long_enough).unwrap_or(&3_600_000);
         let columns = (to_ms - from_ms).div_ceil(*step_ms).max(1) as usize;
@@ -76,8 +78,7 @@ impl<'a> ServedCounts<'a> {
         let mut servers: Vec<Server<'_>> =
             names.iter().map(|name| Server { name, counts: vec![0; columns] }).collect();
         let mut failed = vec![0; columns];
-        // The chart ends with the last phase, and omits the quiet period.
-        for request in record.requests.iter().filter(|it| it.sent_us / 1000 <= to_ms) {
+        for request in &record.requests {
             let column = request.sent_us.saturating_sub(from_ms * 1000) / (step_ms * 1000);
             let column = (column as usize).min(columns - 1);
             if !request.is_ok() {
