@@ -24,7 +24,7 @@ use crate::{Fault, Test, output, seeds};
 /// A user check that panics on failure.
 pub(crate) type RunCheck = Box<dyn Fn(&Run) + Send + Sync>;
 
-/// If this environment variable is set, a test also prints the logs of its services.
+/// If this environment variable is set, a test also prints the logs of its failed or last run.
 const LOGS: &str = "SQUALL_LOGS";
 
 /// Real-time limit for one run. The engine's watchdog detects a blocked run much sooner.
@@ -89,7 +89,17 @@ impl Test {
         let testbed = self.testbed(&programs, &faults, true)?;
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
         let mut result = self.run_in_parallel(&testbed, &faults, seeds);
-        check_trace(&result);
+        let record = match &result {
+            Ok(record) => Some(record),
+            Err(Failure::Seed(failed)) => failed.cause.as_ref().ok(),
+            Err(_) => None,
+        };
+        if let Some(record) = record {
+            check_trace(&record.summary.trace_hash);
+            if std::env::var_os(LOGS).is_some() {
+                print!("{}", squall_report::text::log(&record.log));
+            }
+        }
         if let Err(Failure::Seed(failed)) = &mut result {
             let trace_hash = failed.cause.as_ref().ok().map(|it| &*it.summary.trace_hash);
             failed.replay = Replay::for_current_test(Some(failed.seed), trace_hash);
@@ -171,11 +181,6 @@ impl Test {
         let cause = outcome.value().unwrap_or_else(|(why, output)| {
             Err(testbed.base().secrets.masked(format!("{why}\n{output}").trim_end()))
         });
-        if let Ok(record) = &cause
-            && std::env::var_os(LOGS).is_some()
-        {
-            print!("{}", squall_report::text::log(&record.log));
-        }
         let summary = cause.as_ref().ok().map(|record| &record.summary);
         let mismatch = summary.and_then(|summary| self.mismatch(summary));
         match cause {
@@ -251,13 +256,7 @@ impl Frontend for TestOutput {
 }
 
 /// Warns if a run does not have the trace that the environment expects.
-fn check_trace(result: &Result<RunRecord, Failure>) {
-    let record = match result {
-        Ok(record) => Some(record),
-        Err(Failure::Seed(failed)) => failed.cause.as_ref().ok(),
-        Err(_) => None,
-    };
-    let Some(trace_hash) = record.map(|record| &record.summary.trace_hash) else { return };
+fn check_trace(trace_hash: &str) {
     if let Ok(expected) = std::env::var(seeds::TRACE)
         && !trace_hash.starts_with(&expected)
     {

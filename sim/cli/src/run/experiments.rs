@@ -206,5 +206,6 @@ fn save(
 /// Returns `kill-db.yaml` for `kill db`.
 fn file_name(experiment: &str) -> String {
     let words = experiment.split(|char: char| !char.is_alphanumeric()).filter(|it| !it.is_empty());
-    String::from_iter(Vec::from_iter(words).join("-").chars().take(60)) + ".yaml"
+    let stem = Vec::from_iter(words).join("-");
+    format!("{}.yaml", &stem[..stem.floor_char_boundary(200)])
 }

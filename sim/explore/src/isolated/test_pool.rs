@@ -26,6 +26,7 @@ const RETRY_MAX: Duration = Duration::from_secs(20);
 pub struct TestPool<'a, K, T> {
     pool: ChildPool<K, T>,
     jobs: Vec<Job<'a, K, T>>,
+    next_check: Instant,
 }
 
 struct Job<'a, K, T> {
@@ -37,7 +38,11 @@ struct Job<'a, K, T> {
 
 impl<'a, K: Copy + PartialEq, T: Serialize + DeserializeOwned> TestPool<'a, K, T> {
     pub fn new(limits: ChildLimits) -> Self {
-        Self { pool: ChildPool::in_test(limits), jobs: Vec::new() }
+        Self {
+            pool: ChildPool::in_test(limits),
+            jobs: Vec::new(),
+            next_check: Instant::now() + CHECK_INTERVAL,
+        }
     }
 
     /// Starts a child process that runs `work`.
@@ -57,11 +62,11 @@ impl<'a, K: Copy + PartialEq, T: Serialize + DeserializeOwned> TestPool<'a, K, T
     ///
     /// Returns [`ForkError`] if waiting fails, or if a deadlocked child cannot be replaced.
     pub fn wait(&mut self) -> Result<Option<(K, ChildOutcome<T>)>, ForkError> {
-        let until = Instant::now() + CHECK_INTERVAL;
-        if let PoolEvent::Ended(key, outcome) = self.pool.wait(Some(until), None)? {
+        if let PoolEvent::Ended(key, outcome) = self.pool.wait(Some(self.next_check), None)? {
             self.jobs.retain(|job| job.key != key);
             return Ok(Some((key, outcome)));
         }
+        self.next_check = Instant::now() + CHECK_INTERVAL;
         for job in &mut self.jobs {
             if job.first_deadlock.is_none_or(|it| it.elapsed() < RETRY_MAX)
                 && job.detector.is_deadlocked()

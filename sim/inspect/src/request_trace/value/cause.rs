@@ -88,8 +88,13 @@ impl<'a> TracedValue<'a> {
         let name = |host: &Name| self.service(host).to_owned();
         let mut repeated = repeats(&|hop| (name(&hop.from), name(&hop.to)));
         // A proxy may send the write to a second service, which stores it in the same place.
-        if repeated.is_empty() && !repeats(&|hop| (String::new(), name(&hop.to))).is_empty() {
+        if repeated.is_empty() {
+            let stored = repeats(&|hop| (String::new(), name(&hop.to)));
+            let converge = |sent: &[&Hop], stored: &[&Hop]| {
+                sent.iter().all(|hop| stored.iter().any(|it| it.from == hop.to))
+            };
             repeated = repeats(&|hop| (name(&hop.from), String::new()));
+            repeated.retain(|sent| stored.iter().any(|stored| converge(sent, stored)));
         }
         let repeated = repeated.into_iter().map(|all| {
             let (first, to_us) = (all[0], all[1].sent_us);

@@ -69,7 +69,7 @@ pub struct StatementContext {
     /// The lock table, and the transaction that runs the statement if it has an ID.
     pub(crate) locks: Option<(SharedLocks, Xid)>,
     /// The highest rowid of each locked table at the first attempt of the statement. As in PostgreSQL, a
-    /// locking clause does not return the rows that were inserted while it waited.
+    /// locking clause does not return the rows that were inserted while it waited, unless they reuse a rowid.
     pub last_rows: BTreeMap<String, i64>,
     /// The lock for which a function has aborted the statement.
     pub(crate) blocked_by: Option<LockClaim>,
