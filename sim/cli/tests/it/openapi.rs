@@ -1,13 +1,15 @@
 //! `squall run` without a scenario finds lost and duplicated writes in a real Python application.
 
-use std::path::Path;
-
-use crate::common::{combined, out_json, squall_line};
+use crate::common::{combined, directory_with, out_json, squall_line};
 
 #[test]
 #[needs(GUESTS, PYTHON, REDIS)]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
-    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
+    let files = [
+        ("api.py", include_str!("../openapi/api.py")),
+        ("compose.yaml", include_str!("../openapi/compose.yaml")),
+    ];
+    let project = directory_with("openapi", &files);
     let output =
         squall_line(&project, "run . --use api=installed --use redis=installed --format json");
     let text = combined(&output);
