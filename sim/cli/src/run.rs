@@ -279,8 +279,14 @@ fn run_once(
     let progress = partial_log.clone().map_or(progress, |log| log);
     let print_partial_log = || partial_log.iter().for_each(|log| log.print());
     // Real platforms handle signals themselves, because they must remove their resources.
-    let on_signal = partial_log.as_ref().filter(|_| is_simulated);
-    let on_signal = on_signal.cloned().map(|log| OnSignal::new(move || log.print()));
+    let on_signal = (is_simulated && (status.is_some() || partial_log.is_some())).then(|| {
+        let (status, log, secrets) = (status.clone(), partial_log.clone(), plan.secrets.clone());
+        OnSignal::new(move || {
+            let known = status.map(|it| secrets.masked(&it.interrupt()));
+            log.iter().for_each(|log| log.print());
+            known.into_iter().for_each(print_stderr);
+        })
+    });
     let on_signal = on_signal.transpose().map_err(setup_error)?;
     let finish_status = || status.iter().for_each(|status| status.finish());
     let report_error = |error: RunError| {

@@ -3,14 +3,17 @@
 //!
 //! A separate thread prints the status, because the simulation's thread only has virtual time.
 
+use std::collections::VecDeque;
 use std::io::{self, IsTerminal, Write};
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use squall_check::verdict::Control;
 use squall_host::Mutex;
-use squall_record::{PhaseView, PlatformKind};
+use squall_record::untrusted::printable;
+use squall_record::{Expectation, PhaseView, PlatformKind};
 use squall_runner::ProgressListener;
 
 use crate::exit::print_stderr;
@@ -24,8 +27,12 @@ const PRINT_EVERY_MAX: Duration = Duration::from_secs(60);
 
 /// The status line of a run. It is shown from its creation until [`Self::finish`].
 pub(crate) struct StatusLine {
-    /// The thread and a channel that advances it to the next phase. `None` once finished.
+    /// The thread and a channel whose closing ends it. `None` once finished.
     thread: Mutex<Option<(Sender<()>, JoinHandle<()>)>>,
+    /// The current stage, and those that follow it.
+    stages: Arc<Mutex<VecDeque<String>>>,
+    /// The expectations that have failed so far.
+    failures: Mutex<Vec<String>>,
 }
 
 impl StatusLine {
@@ -56,17 +63,28 @@ impl StatusLine {
         }
     }
 
+    /// Like [`Self::finish`], and returns what is known about a run that does not end.
+    pub(crate) fn interrupt(&self) -> String {
+        self.finish();
+        let failures = self.failures.lock().concat();
+        format!("{failures}interrupted, without a verdict ({})", self.stages.lock()[0])
+    }
+
+    /// `stages` must not be empty.
     fn spawn(stages: Vec<String>, redraws: bool) -> Self {
         let (sender, receiver) = mpsc::channel();
-        let thread = thread::Builder::new().spawn(move || show(&stages, &receiver, redraws));
+        let stages = Arc::new(Mutex::new(stages.into()));
+        let shown = stages.clone();
+        let thread = thread::Builder::new().spawn(move || show(&shown, &receiver, redraws));
         // The run does not depend on the status line.
-        Self { thread: Mutex::new(thread.ok().map(|thread| (sender, thread))) }
+        let thread = Mutex::new(thread.ok().map(|thread| (sender, thread)));
+        Self { thread, stages, failures: Mutex::default() }
     }
 
     fn advance(&self) {
-        if let Some((sender, _)) = &*self.thread.lock() {
-            // This fails only if the thread has panicked.
-            let _ = sender.send(());
+        let mut stages = self.stages.lock();
+        if stages.len() > 1 {
+            stages.pop_front();
         }
     }
 }
@@ -80,35 +98,29 @@ impl ProgressListener for StatusLine {
         self.advance();
     }
 
-    fn phase_ended(&self, _view: PhaseView<'_>) {
+    fn phase_ended(&self, PhaseView { phase, .. }: PhaseView<'_>) {
+        let failed = phase.expectations.iter().filter(|it| it.passed == Some(false));
+        self.failures.lock().extend(failed.map(|Expectation { what, expected, actual, .. }| {
+            printable(&format!("FAIL  {}: {what} is {actual}, expected {expected}", phase.name)) + "\n"
+        }));
         self.advance();
     }
 }
 
-/// Prints the current stage at regular intervals until the channel is closed. `stages` must not be
-/// empty.
-fn show(stages: &[String], advances: &Receiver<()>, redraws: bool) {
+/// Prints the current stage at regular intervals until the channel is closed.
+fn show(stages: &Mutex<VecDeque<String>>, open: &Receiver<()>, redraws: bool) {
     let mut interval = if redraws { REDRAW_EVERY } else { PRINT_EVERY_MIN };
     // A failure to write to stderr cannot be reported.
     let redraw = |line: &str| drop(write!(io::stderr(), "\r\u{1b}[K{line}"));
     let started = Instant::now();
-    let (mut number, mut due) = (0_usize, started + interval);
-    loop {
-        match advances.recv_timeout(due.saturating_duration_since(Instant::now())) {
-            Ok(()) => number += 1,
-            Err(RecvTimeoutError::Disconnected) => break,
-            Err(RecvTimeoutError::Timeout) => {
-                let status = &stages[number.min(stages.len() - 1)];
-                let line = format!("[{} s] {status}", started.elapsed().as_secs());
-                let line: String = line.chars().take(output::width(io::stderr()) - 1).collect();
-                if redraws {
-                    redraw(&line);
-                } else {
-                    print_stderr(line);
-                    interval = PRINT_EVERY_MAX.min(interval * 2);
-                }
-                due = Instant::now() + interval;
-            }
+    while open.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+        let line = format!("[{} s] {}", started.elapsed().as_secs(), stages.lock()[0]);
+        let line: String = line.chars().take(output::width(io::stderr()) - 1).collect();
+        if redraws {
+            redraw(&line);
+        } else {
+            print_stderr(line);
+            interval = PRINT_EVERY_MAX.min(interval * 2);
         }
     }
     if redraws {

@@ -26,6 +26,10 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LAG_MAX: Duration = Duration::from_secs(300);
 const SIMULATED_LAG_MAX: Duration = Duration::from_secs(2 * 3_600);
 
+/// The longest `lag` for which the writes of one experiment are read back. If some are still missing, the
+/// run ends, and its final reads wait for the whole `lag`.
+const READ_BACK_LAG_MAX: Duration = Duration::from_secs(60);
+
 /// How often the complete flows run after the `lag`. The first run may find that its session has
 /// expired.
 const FLOW_RUNS_MAX: usize = 3;
@@ -102,7 +106,7 @@ impl ScenarioRun<'_> {
         let runner = self.runner;
         let lags = runner.scenario.invariants.iter().filter_map(|one| one.final_reads()?.lag);
         let limit = lags.fold(Duration::from_micros(DEFAULT_LAG_US), |max, lag| max.max(lag.0));
-        let limit = limit.min(self.lag_max());
+        let limit = limit.min(end_us.map_or(self.lag_max(), |_| READ_BACK_LAG_MAX));
         let (deadline, mut pause) = (Instant::now() + limit, FIRST_PAUSE);
         loop {
             let is_last = Instant::now() >= deadline;
