@@ -5,6 +5,7 @@ use std::sync::Arc;
 use squall_report::comparison::PlatformComparison;
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
+use squall_scenario::file::link::network;
 use squall_scenario::{PlannedSystem, Scenario};
 use squall_testbed::Testbed;
 
@@ -30,6 +31,19 @@ pub(super) fn run_both(
         // The default scenario of a real platform may omit writes.
         project =
             project.with_scenario(Scenario::clone(&real.base().scenario)).map_err(reject_input)?;
+    }
+    // Docker has no latency between containers. That of a cluster is unknown.
+    let mut notes = Vec::new();
+    let scenario = &project.base().scenario;
+    if scenario.network != network() {
+        if let PlannedSystem::Compose(_) = project.base().cluster {
+            notes
+                .push("`network` was ignored on both platforms, because Docker does not apply it.");
+            let scenario = Scenario { network: network(), ..Scenario::clone(scenario) };
+            project = project.with_scenario(scenario).map_err(reject_input)?;
+        } else {
+            notes.push("`network` applied only to the simulation.");
+        }
     }
     let testbed = Testbed::open(project).map_err(reject)?;
     let simulated = testbed.plan(None).map_err(reject_input)?;
@@ -63,7 +77,9 @@ pub(super) fn run_both(
             .map(|record| NamedRun { name: record.summary.platform.to_string(), record });
         records::write_page(args, runs, tolerance)?;
     }
-    Ok(PlatformComparison::new(name, machine(), &seeds, &runs, tolerance))
+    let mut comparison = PlatformComparison::new(name, machine(), &seeds, &runs, tolerance);
+    comparison.notes = notes;
+    Ok(comparison)
 }
 
 /// Describes the local machine, on which real metrics depend: `2026-12-20, 2 cores, 24 GB`.

@@ -7,9 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use squall_record::{FailedCheck, PlatformKind, Summary};
+use squall_record::{FailedCheck, PlatformKind, Summary, Verdict};
 
 use super::startup;
+use crate::checks;
 use crate::metrics::{self, MetricRow, MetricTolerance, MetricUnit};
 
 #[derive(Serialize)]
@@ -22,11 +23,25 @@ pub struct PlatformComparison {
     pub(super) platform: String,
     /// The date of the real runs and the hardware that they ran on.
     pub(super) machine: String,
+    /// The verdict, followed by the checks.
+    pub(super) results: Vec<ResultPair>,
     pub(super) metrics: Vec<MetricPair>,
+    #[serde(skip)]
+    pub(super) tolerance: MetricTolerance,
+    /// The settings that the two sides did not apply as written.
+    pub notes: Vec<&'static str>,
     /// Checks with a worse result in a real run than in every simulated run.
     pub(super) failed_checks: Vec<String>,
     /// Values for `system.startup` that match the real runs.
     pub(super) suggested_startup_ms: BTreeMap<String, u64>,
+}
+
+/// The number of runs with each result, on both sides.
+#[derive(Serialize)]
+pub(super) struct ResultPair {
+    pub(super) name: String,
+    pub(super) simulated: BTreeMap<&'static str, usize>,
+    pub(super) real: BTreeMap<&'static str, usize>,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
@@ -83,7 +98,10 @@ impl PlatformComparison {
             real_runs: real.len(),
             platform: platform.to_string(),
             machine,
+            results: count_results(simulated, real),
             metrics: pairs.collect(),
+            tolerance,
+            notes: Vec::new(),
             failed_checks: Vec::from_iter(&only_real(&not_passed) | &only_real(&failed)),
             suggested_startup_ms: startup::suggest(simulated, real, tolerance),
         }
@@ -95,6 +113,30 @@ impl PlatformComparison {
         let has_all = self.failed_checks.is_empty() && !self.metrics.is_empty();
         has_all && self.metrics.iter().all(|pair| pair.within_tolerance)
     }
+}
+
+fn count_results(simulated: &[Summary], real: &[Summary]) -> Vec<ResultPair> {
+    let mut pairs: Vec<ResultPair> = Vec::new();
+    for (index, run) in simulated.iter().chain(real).enumerate() {
+        let checks = checks::all_checks(run).map(|check| {
+            let verdict = match check.passed {
+                Some(true) => Verdict::Passed,
+                Some(false) => Verdict::Failed,
+                None => Verdict::Inconclusive,
+            };
+            (super::name(&check).join(" ").trim_end().to_owned(), verdict)
+        });
+        for (name, verdict) in [("verdict".to_owned(), run.verdict)].into_iter().chain(checks) {
+            let at = pairs.iter().position(|it| it.name == name).unwrap_or_else(|| {
+                pairs.push(ResultPair { name, simulated: BTreeMap::new(), real: BTreeMap::new() });
+                pairs.len() - 1
+            });
+            let pair = &mut pairs[at];
+            let counts = if index < simulated.len() { &mut pair.simulated } else { &mut pair.real };
+            *counts.entry(verdict.as_str()).or_default() += 1;
+        }
+    }
+    pairs
 }
 
 impl MetricPair {
@@ -193,6 +235,12 @@ mod tests {
         let failed = platforms(Some(true), Some(false));
         assert_eq!(failed.failed_checks, ["money"]);
         assert!(!failed.is_match());
+        let mut text = Vec::new();
+        failed.write(&mut text, true).unwrap();
+        let text = String::from_utf8(text).unwrap();
+        let rows =
+            ["| verdict |", "| money | 1 passed | 1 failed |", "| phase |"].map(|it| text.find(it));
+        assert!(rows[0].is_some() && rows.is_sorted(), "{text}");
         let failed_in_simulation = platforms(Some(false), None);
         assert_eq!(failed_in_simulation.failed_checks, [""; 0]);
         assert!(!failed_in_simulation.is_match(), "nothing was compared");

@@ -1,17 +1,18 @@
-//! Prints simulated and real metrics side by side, as text or Markdown.
+//! Prints simulated and real results side by side, as text or Markdown.
 
 use std::io::{self, Write};
 
 use anstyle::AnsiColor;
 
 use super::platforms::{MetricRange, PlatformComparison};
+use crate::metrics::MetricTolerance;
 use crate::text::{PLAIN, QUIET, TextTable};
 
 /// Placeholder for a metric that one platform lacks.
 const PLACEHOLDER: &str = "-";
 
 impl PlatformComparison {
-    /// Writes the metrics of both platforms as a text or Markdown table, and the result.
+    /// Writes the verdicts and checks of both platforms, and then their metrics, as text or Markdown tables.
     pub fn write(&self, out: &mut impl Write, is_markdown: bool) -> io::Result<()> {
         let real = match self.real_runs {
             1 => "once".to_owned(),
@@ -22,6 +23,21 @@ impl PlatformComparison {
             "{}: simulated with {} seeds, and run {real} {} ({})\n",
             self.scenario, self.simulated_runs, self.platform, self.machine
         )?;
+        let mut table = TextTable::new();
+        table.row(QUIET, ["check", "simulated", &self.platform]);
+        for pair in &self.results {
+            let [simulated, real] = [&pair.simulated, &pair.real].map(|counts| {
+                let all = Vec::from_iter(
+                    counts.iter().map(|(result, count)| format!("{count} {result}")),
+                );
+                if all.is_empty() { PLACEHOLDER.to_owned() } else { all.join(", ") }
+            });
+            let is_same = pair.simulated.keys().eq(pair.real.keys());
+            let style = if is_same { PLAIN } else { AnsiColor::Red.on_default() };
+            table.row(style, [pair.name.as_str(), &simulated, &real]);
+        }
+        if is_markdown { table.write_markdown(out) } else { table.write(out) }?;
+        writeln!(out)?;
         let mut table = TextTable::new();
         let head = ["phase", "metric", "simulated", &self.platform, "difference", ""];
         table.row(QUIET, head);
@@ -49,12 +65,14 @@ impl PlatformComparison {
             table.row(style, cells);
         }
         if is_markdown { table.write_markdown(out) } else { table.write(out) }?;
-        let all = self.metrics.len();
+        let (all, MetricTolerance { relative, time_ms }) = (self.metrics.len(), self.tolerance);
+        let tolerance = format!("tolerance ({:.0} %, or {time_ms} ms)", relative * 100.0);
         match self.metrics.iter().filter(|pair| !pair.within_tolerance).count() {
             _ if all == 0 => writeln!(out, "\nThere are no metrics to compare.")?,
-            0 => writeln!(out, "\nAll {all} metrics are within tolerance.")?,
-            outside => writeln!(out, "\n{outside} of {all} metrics are out of tolerance.")?,
+            0 => writeln!(out, "\nAll {all} metrics are within {tolerance}.")?,
+            outside => writeln!(out, "\n{outside} of {all} metrics are out of {tolerance}.")?,
         }
+        self.notes.iter().try_for_each(|note| writeln!(out, "{note}"))?;
         if !self.failed_checks.is_empty() {
             let checks = self.failed_checks.join(", ");
             writeln!(out, "Worse {} than in the simulation: {checks}.", self.platform)?;
