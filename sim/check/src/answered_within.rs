@@ -3,9 +3,6 @@
 //! A refused, reset or closed connection is a definite failure. A client-side timeout is not. A
 //! timeout at or after the deadline is a violation. An earlier timeout makes the result
 //! inconclusive, unless every request timed out.
-//!
-//! Source: the SplitDim resilience exercise, whose `Transfer` retries forever, so `curl` hangs
-//! while the store is down.
 
 use squall_record::Failure;
 
@@ -15,19 +12,15 @@ use crate::prelude::*;
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct AnsweredWithin {
-    /// The client whose requests are checked. Default: `transfers`.
+    /// The client whose requests are checked. Default: the first client.
     pub client: SpannedName,
-    /// Maximum time that a request may take. Default: 12s.
+    /// Maximum time that a request may take. Default: 10s.
     pub deadline: Time,
 }
 
 impl Default for AnsweredWithin {
     fn default() -> Self {
-        Self {
-            client: "transfers".into(),
-            // The example service's own deadline, plus the round trip.
-            deadline: Time(Duration::from_secs(12)),
-        }
+        Self { client: SpannedName::default(), deadline: Time(Duration::from_secs(10)) }
     }
 }
 
@@ -64,7 +57,7 @@ impl InvariantCheck for AnsweredWithin {
     }
 
     fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
-        requirements.client("client", &self.client);
+        requirements.client_or_first("client", &mut self.client);
     }
 }
 

@@ -4,9 +4,6 @@
 //! counter's increase, like Prometheus' `increase`: a decrease means a restart, so the new value is
 //! the increase. Calls after the last read are not seen, and calls for other clients are included,
 //! so leave a margin for both.
-//!
-//! Source: the SplitDim resilience exercise, whose endless retry loop uses a full core for one
-//! transfer, even after the client disconnects. Its fix allows six attempts.
 
 use crate::prelude::*;
 
@@ -14,23 +11,18 @@ use crate::prelude::*;
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct BoundedRetries {
-    /// The client that sends the requests. Default: `transfers`.
+    /// The client that sends the requests. Default: the first client.
     pub requests: SpannedName,
     /// The clients that each read one instance's call counter as their `value`. Default: all
-    /// clients whose names start with `calls`.
+    /// other clients with a `value`.
     pub calls: Vec<SpannedName>,
-    /// Maximum number of calls per request. Default: 24.
+    /// Maximum number of calls per request. Default: 3.
     pub at_most: u32,
 }
 
 impl Default for BoundedRetries {
     fn default() -> Self {
-        Self {
-            requests: "transfers".into(),
-            calls: Vec::new(),
-            // SplitDim's six attempts, each with two reads and two writes.
-            at_most: 24,
-        }
+        Self { requests: SpannedName::default(), calls: Vec::new(), at_most: 3 }
     }
 }
 
@@ -80,10 +72,10 @@ impl InvariantCheck for BoundedRetries {
     }
 
     fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
-        requirements.client("requests", &self.requests);
+        requirements.client_or_first("requests", &mut self.requests);
         if self.calls.is_empty() {
-            let names = requirements.clients().iter().map(|client| client.name);
-            let calls = names.filter(|name| name.starts_with("calls"));
+            let readers = requirements.clients().iter().filter(|client| client.reads_number);
+            let calls = readers.map(|client| client.name).filter(|name| **name != *self.requests);
             self.calls = calls.map(SpannedName::from).collect();
         }
         if self.calls.is_empty() {

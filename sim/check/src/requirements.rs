@@ -112,6 +112,15 @@ impl<'a> InvariantRequirements<'a> {
         found.copied()
     }
 
+    /// Like [`Self::client`], but replaces an empty `name` with that of the first client.
+    pub fn client_or_first(&mut self, key: &str, name: &mut SpannedName) {
+        match self.clients().first() {
+            _ if !name.is_empty() => _ = self.client(key, name),
+            Some(first) => *name = first.name.into(),
+            None => self.error("needs a client, but there is none", "add one"),
+        }
+    }
+
     /// Requires a client that extracts a `value`.
     pub fn client_with_number(&mut self, key: &str, name: &SpannedName) {
         let client = self.client(key, name);

@@ -106,13 +106,10 @@ pub struct Cli {
 
 /// Returns the `squall` command-line tool with this build's programs.
 pub fn cli() -> Cli {
-    let mut programs = squall_platform_simulated::programs(
+    let programs = squall_platform_simulated::programs(
         squall_service::programs(),
         squall_service::validate_command,
     );
-    squall_splitdim_invariants::register(&mut programs.invariants);
-    squall_ha_counter_invariants::register(&mut programs.invariants);
-    squall_weather_patroni_invariants::register(&mut programs.invariants);
     Cli { programs }
 }
 
@@ -129,6 +126,13 @@ impl Cli {
     #[must_use]
     pub fn invariant<T: squall_check::InvariantCheck>(mut self) -> Self {
         self.programs.invariants.add::<T>();
+        self
+    }
+
+    /// Registers several invariants.
+    #[must_use]
+    pub fn invariants(mut self, register: fn(&mut squall_check::InvariantRegistry)) -> Self {
+        register(&mut self.programs.invariants);
         self
     }
 

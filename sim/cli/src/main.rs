@@ -5,5 +5,9 @@
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
-    squall_cli::cli().main()
+    squall_cli::cli()
+        .invariants(squall_splitdim_invariants::register)
+        .invariants(squall_ha_counter_invariants::register)
+        .invariants(squall_weather_patroni_invariants::register)
+        .main()
 }

@@ -63,7 +63,7 @@ impl StatusLine {
         }
     }
 
-    /// Like [`Self::finish`], and returns what is known about a run that does not end.
+    /// Like [`Self::finish`], and returns the failed expectations and the stage of an interrupted run.
     pub(crate) fn interrupt(&self) -> String {
         self.finish();
         let failures = self.failures.lock().concat();
@@ -100,9 +100,12 @@ impl ProgressListener for StatusLine {
 
     fn phase_ended(&self, PhaseView { phase, .. }: PhaseView<'_>) {
         let failed = phase.expectations.iter().filter(|it| it.passed == Some(false));
-        self.failures.lock().extend(failed.map(|Expectation { what, expected, actual, .. }| {
-            printable(&format!("FAIL  {}: {what} is {actual}, expected {expected}", phase.name)) + "\n"
-        }));
+        self.failures.lock().extend(failed.map(
+            |Expectation { what, expected, actual, .. }| {
+                printable(&format!("FAIL  {}: {what} is {actual}, expected {expected}", phase.name))
+                    + "\n"
+            },
+        ));
         self.advance();
     }
 }

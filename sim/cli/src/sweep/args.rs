@@ -128,7 +128,7 @@ pub(crate) struct SweepArgs {
         requires = "table"
     )]
     pub(crate) columns: Vec<String>,
-    /// The client whose requests are counted [default: `transfers` if it exists, otherwise all]
+    /// The client whose requests are counted [default: all]
     #[arg(long, help_heading = "Table", value_name = "NAME", requires = "table")]
     pub(crate) client: Option<String>,
     /// Also include a row for the base scenario when it has variants

@@ -163,9 +163,9 @@ fn table_has_one_row_per_variant() {
     assert_eq!(
         out(&output),
         "scenario,variant,requests,verdict,fails,longest_ms\n\
-         web,broken,10,failed,\"no-failed-request, success in \"\"all\"\"\",2\n\
-         web,killed,10,failed,no-failed-request,2\n",
-        "of `transfers`"
+         web,broken,15,failed,\"no-failed-request, success in \"\"all\"\"\",2\n\
+         web,killed,15,failed,no-failed-request,2\n",
+        "of all clients"
     );
     let line = "sweep . --base --seeds 0..3 --client load --table=markdown";
     let text = out(&expect_status(&directory, line, 0));
@@ -182,7 +182,7 @@ fn table_has_one_row_per_variant() {
     let output = squall(&directory, &["sweep", "web.yaml", "--table=json", "--jobs", "1"]);
     let json = out_json(&output);
     assert_eq!(json[1]["variant"], "killed");
-    assert_eq!(json[1]["runs"][0]["metrics"]["requests"], 10);
+    assert_eq!(json[1]["runs"][0]["metrics"]["requests"], 15);
     let text = out(&squall(&directory, &["sweep", ".", "--table=csv", "--variant", "killed"]));
     assert!(text.contains("\nweb,killed,") && !text.contains("broken"), "{text}");
     let parts = ["no run has a metric `sums`"];
@@ -230,7 +230,7 @@ fn update_regenerates_readme_tables() {
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
     let text = read(&directory, "README.md");
     let parts =
-        ["| web | killed | 10 | failed | no-failed-request | 2 ms |\n<!-- /table -->\n\nand\n"];
+        ["| web | killed | 15 | failed | no-failed-request | 2 ms |\n<!-- /table -->\n\nand\n"];
     assert_contains(&text, &parts);
     assert!(text.contains("| web | - | 10 | 10 | 0 | 0 | passed | - | 2 ms |"), "{text}");
     assert!(text.ends_with("<!-- /table -->\nthe end\n") && !text.contains("old"), "{text}");

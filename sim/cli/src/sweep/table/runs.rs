@@ -16,9 +16,6 @@ use crate::exit::CommandExit;
 use crate::parallel;
 use crate::sweep::args::SweepArgs;
 
-/// The client whose requests are counted by default, if it exists.
-const CLIENT: &str = "transfers";
-
 #[derive(Serialize, Deserialize)]
 struct Measured {
     result: ChildRunResult,
@@ -27,8 +24,6 @@ struct Measured {
 }
 
 fn simulate(testbed: &Testbed, seed: u64, client: Option<&str>) -> Measured {
-    let has_default = testbed.base().scenario.clients.iter().any(|one| one.name.value == CLIENT);
-    let client = client.or(has_default.then_some(CLIENT));
     let mut counts = BTreeMap::new();
     let result = ChildRunResult::simulate_with(testbed, seed, |record| {
         counts = count_requests(record, client)
