@@ -13,7 +13,8 @@ use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_runner::call_inventory::DOWNTIME;
 use squall_runner::event_counts::{EventClass, EventCount, STARTUP_WINDOW, ServiceEvents};
 use squall_scenario::file::{
-    Failpoint, FailpointEvent, Fault, ScenarioStep, StepAction, SyscallPattern,
+    CallMessage, CallPattern, Failpoint, FailpointEvent, Fault, ScenarioStep, StepAction,
+    SyscallPattern,
 };
 
 /// Probability of a restart, if the slot has time for one.
@@ -58,7 +59,9 @@ pub(crate) fn generate_failpoint(
     random: &mut SeededRandom,
 ) -> Vec<ScenarioStep> {
     let has_steady = events.classes.iter().any(|(_, count)| count.steady > 0);
-    let restarts = !slot.crashes.is_empty()
+    let has_startup = events.classes.iter().any(|(_, count)| count.startup > 0);
+    let restarts = has_startup
+        && !slot.crashes.is_empty()
         && slot.duration >= RESTART_SLOT_MIN
         && (!has_steady || random.chance(RESTART_PROBABILITY));
     let count = |count: &EventCount| if restarts { count.startup } else { count.steady };
@@ -109,12 +112,12 @@ pub(crate) fn latest_end(step: &ScenarioStep) -> Duration {
     step.at + [armed, step.stall(), step.duration].into_iter().flatten().sum::<Duration>()
 }
 
-/// Returns the syscall class of an event class, or `None` for a log line.
+/// Returns the syscall class of an event class, or `None` for a log line or a call.
 fn kind(class: &EventClass) -> Option<SyscallClass> {
     match class {
         EventClass::File(class, _) => Some(*class),
         EventClass::Send { .. } => Some(SyscallClass::Send),
-        EventClass::Log(_) => None,
+        EventClass::Log(_) | EventClass::Call { .. } => None,
     }
 }
 
@@ -179,6 +182,8 @@ fn choose_action(
         (crashes, Some(other)) if crashes.is_empty() || !prefers_crash => {
             return (other.clone(), None, other.can_be_undone().then_some(half));
         }
+        // As with `--each-call`, a call triggers a kill in preference to a power loss.
+        (crashes, _) if matches!(class, EventClass::Call { .. }) => &crashes[0],
         (crashes, _) => &crashes[if random.chance(0.7) { crashes.len() - 1 } else { 0 }],
     };
     // During a stall, other threads can acknowledge data that is not yet durable.
@@ -190,6 +195,14 @@ fn to_event(class: &EventClass, is_any_path: bool, random: &mut SeededRandom) ->
     let edge = if random.chance(0.65) { SyscallEdge::Before } else { SyscallEdge::After };
     let (class, path, peer, port) = match class.clone() {
         EventClass::Log(text) => return FailpointEvent::Log(text),
+        EventClass::Call { peer, name } => {
+            let message = if random.coin() { CallMessage::Request } else { CallMessage::Response };
+            return FailpointEvent::Call(CallPattern {
+                message,
+                name: Some(name),
+                peer: Some(peer.into()),
+            });
+        }
         EventClass::File(class, path) => (class, (!is_any_path).then_some(path), None, None),
         EventClass::Send { peer, port } => (SyscallClass::Send, None, peer, Some(port)),
     };

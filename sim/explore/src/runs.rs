@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
 use squall_record::calls::{CallFault, CallFaultKind, CallRow};
-use squall_record::{Branch, RunRecord, Selection};
+use squall_record::{Branch, Implementation, RunRecord, Selection};
 use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
 use squall_scenario::file::{PhaseLength, ScenarioStep};
@@ -126,11 +126,15 @@ impl RunGenerator {
         self.measures_workload() || self.has_failpoints() || budgets.any(needs_connections)
     }
 
-    /// Returns true if the run without faults must count the events of guests.
+    /// Returns true if the run without faults must count the events of guests and Rust services.
     pub fn has_failpoints(&self) -> bool {
         let mut budgets = self.plan.scenario.budgets();
-        self.layout.has_threads
+        (self.layout.has_threads || self.has_rust_services())
             && budgets.any(|budget| budget.kinds().contains(&ExploreFault::Failpoint))
+    }
+
+    pub fn has_rust_services(&self) -> bool {
+        self.plan.outline.containers.iter().any(|it| it.implementation == Implementation::Service)
     }
 
     /// Returns true if a phase has no faults at all without [`RunGenerator::set_baseline`].

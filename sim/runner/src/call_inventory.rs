@@ -1,11 +1,13 @@
 //! Finds the distinct calls between the services of a run, and the step that makes a call fail.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use squall_fault::failpoint::SyscallEdge;
 use squall_host::Mutex;
+use squall_record::Implementation;
 use squall_record::calls::{
     CallFault, CallFaultKind, CallInventory, CallRow, CallTarget, DistinctCall,
 };
@@ -15,7 +17,8 @@ use squall_scenario::file::{
 };
 use squall_scenario::{ScenarioPlan, Secrets};
 
-use crate::call_name::{CallContext, CallName, SEPARATORS};
+use crate::call_name::{CallContext, CallName, SEPARATORS, has_effect};
+use crate::event_counts::{EventClass, EventCount, EventCounts, ServiceEvents};
 use crate::syscall_inventory::ARM_TIME;
 
 /// Maximum number of distinct calls.
@@ -107,6 +110,46 @@ pub fn distinct_calls(
         CallRow { call, verdicts }
     });
     CallInventory { rows: rows.collect(), notes }
+}
+
+/// Counts the calls of the Rust services within `period`, per replica. They have no syscalls at which a
+/// failpoint could fire.
+pub fn count_calls(
+    plan: &ScenarioPlan,
+    observed: &[ObservedCall],
+    period: Range<Duration>,
+) -> EventCounts {
+    let services =
+        plan.outline.containers.iter().filter(|it| it.implementation == Implementation::Service);
+    // A container of a pod is called `WORKLOAD/CONTAINER`.
+    let services = BTreeSet::from_iter(services.filter_map(|it| it.name.split('/').next()));
+    let events = services.into_iter().filter_map(|service| {
+        let calls = Vec::from_iter(observed.iter().filter(|call| {
+            call.caller == service
+                && period.contains(&call.at)
+                && plan.outline.is_target(&call.callee)
+                && has_effect(&call.name.message)
+                && !call.serves_itself
+        }));
+        let names =
+            generalize(calls.iter().map(|it| it.name.message.as_str()).collect(), &plan.secrets);
+        let mut counts: BTreeMap<EventClass, u64> = BTreeMap::new();
+        for ObservedCall { callee, name, .. } in calls {
+            let class = EventClass::Call {
+                peer: callee.clone(),
+                name: names[name.message.as_str()].clone(),
+            };
+            *counts.entry(class).or_default() += 1;
+        }
+        let replicas = plan.outline.unit(service)?.pods.len().max(1) as u64;
+        let per_replica = |count: u64| EventCount { startup: 0, steady: count.div_ceil(replicas) };
+        let classes =
+            Vec::from_iter(counts.into_iter().map(|(class, count)| (class, per_replica(count))));
+        let events =
+            ServiceEvents { steady_time: period.end.saturating_sub(period.start), classes };
+        (!events.classes.is_empty()).then(|| (service.to_owned(), events))
+    });
+    events.collect()
 }
 
 /// Returns the step that injects a fault. It belongs in the call's phase.

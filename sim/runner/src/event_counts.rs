@@ -16,13 +16,13 @@ pub const STARTUP_WINDOW: Duration = Duration::from_secs(5);
 /// Maximum length of a shape, in bytes.
 const SHAPE_MAX_BYTES: usize = 160;
 
-/// The events of the guests in one run, by service or workload.
+/// The events of the guests and the Rust services in one run, by service or workload.
 pub type EventCounts = BTreeMap<String, ServiceEvents>;
 
 /// Receives the counts when a run ends. Clones share their state.
 pub type EventCountsSink = Arc<Mutex<EventCounts>>;
 
-/// The events of one service. With replicas, each count is the maximum over them.
+/// The events of one service. With replicas, each count is the maximum over them, or the mean for calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceEvents {
     /// The time during which the `steady` events were counted.
@@ -39,6 +39,8 @@ pub enum EventClass {
     Send { peer: Option<String>, port: u16 },
     /// A log line that matches this pattern.
     Log(String),
+    /// A call of a Rust service to another service, whose name matches this pattern.
+    Call { peer: String, name: String },
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,11 +5,13 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_explore::{BASELINE_SEED, Baseline, RunGenerator};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::{FailedCheck, Selection, Summary, Verdict};
+use squall_runner::call_inventory::{CallSink, count_calls};
 use squall_runner::event_counts::EventCountsSink;
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
@@ -72,9 +74,18 @@ fn cache_entry(plan: &ScenarioPlan) -> Option<(FileCache, String)> {
 
 fn simulate(run: &PlannedRun, generator: &RunGenerator) -> Result<Outcome, RunError> {
     let event_counts = generator.has_failpoints().then(EventCountsSink::default);
-    let options = RunOptions { event_counts, ..run.options() };
+    let calls =
+        (generator.has_failpoints() && generator.has_rust_services()).then(CallSink::default);
+    let options = RunOptions { event_counts, calls, ..run.options() };
     let record = run.simulate_with(&options, Arc::new(()), None)?;
-    let events = options.event_counts.map(|sink| sink.lock().clone()).unwrap_or_default();
+    let mut events = options.event_counts.map(|sink| sink.lock().clone()).unwrap_or_default();
+    let phases = &record.summary.phases;
+    if let (Some(calls), Some(first), Some(last)) = (options.calls, phases.first(), phases.last()) {
+        let period = Duration::from_millis(first.from_ms)..Duration::from_millis(last.to_ms);
+        for (service, calls) in count_calls(&run.plan, &calls.lock(), period) {
+            events.entry(service).or_insert(calls);
+        }
+    }
     Ok(Outcome {
         baseline: Baseline::new(&record, events),
         note: note(&record.summary, generator),

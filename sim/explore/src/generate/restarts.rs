@@ -11,6 +11,7 @@ use super::limits::{Aspect, Impact, PROCESS_GAP};
 use super::sample::{self, DurationRange};
 use super::targets::{ANY_SIZE, CRASH_SIZES, Targets};
 use crate::failpoints::{FailpointSlot, generate_failpoint, latest_end};
+use squall_runner::event_counts::{EventClass, ServiceEvents};
 
 /// The duration of the disk stall that precedes a crash. It is shorter than common election timeouts.
 const CRASH_STALL: Duration = Duration::from_millis(250);
@@ -162,7 +163,9 @@ impl FaultBuilder<'_> {
         let service = layout.services.iter().find(|unit| unit.pods.contains(container))?;
         // An emulated container has events if a command runs in it as a guest.
         let is_guest = service.runs_images || !layout.emulated.contains(container);
-        let events = layout.events.get(&service.name).filter(|_| is_guest)?;
+        let has_calls =
+            |it: &ServiceEvents| matches!(it.classes.first(), Some((EventClass::Call { .. }, _)));
+        let events = layout.events.get(&service.name).filter(|it| is_guest || has_calls(it))?;
         let others = Vec::from_iter(killable.iter().filter(|name| *name != container));
         let peer = sample::element(&others, self.random);
         let peer = peer.filter(|_| self.allows_count(2) && self.random.coin());

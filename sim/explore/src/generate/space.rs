@@ -146,9 +146,9 @@ impl<'a> FaultSpace<'a> {
             _ if kind.damages_files() && is_kubernetes => {
                 Some("the kubelet restarts a killed container before its files can be changed")
             }
-            ExploreFault::Failpoint if self.layout.events.is_empty() => {
-                Some("no syscalls or log lines of guests were counted in the run without faults")
-            }
+            ExploreFault::Failpoint if self.layout.events.is_empty() => Some(
+                "no syscalls or log lines of guests, and no calls of Rust services, were counted in the run without faults",
+            ),
             ExploreFault::Split if !self.budget.services.is_empty() => {
                 Some("it affects all services, but `services` is set; use `partition`")
             }
