@@ -30,6 +30,7 @@ mod fault_coverage;
 mod faults;
 mod generated;
 mod invariants;
+mod library_host;
 mod notes;
 mod phases;
 mod recurring;
@@ -217,7 +218,9 @@ impl Runner {
             outcome.run_checks = vec![Check::SystemStarts.result(Some(false), why)];
             return outcome;
         }
-        let generated = match self.set_up().await {
+        let (scenario_clients, others) = clients.split_at(self.scenario.clients.len());
+        let (workloads, library_host) = others.split_at(self.workloads.len());
+        let generated = match self.set_up(library_host.first().copied()).await {
             Ok(generated) => generated,
             Err(reason) => {
                 outcome.run_checks = vec![Check::SetupCompletes.no_answer(reason)];
@@ -241,7 +244,6 @@ impl Runner {
         let recorder = Recorder::new(start, Arc::new(resolve));
         let recorder = recorder.with_exchanges(self.records_exchanges);
         self.journal.reports().attach(&recorder);
-        let (scenario_clients, workloads) = clients.split_at(self.scenario.clients.len());
         let tallies: Vec<ResponseTally> =
             workloads.iter().map(|_| ResponseTally::default()).collect();
         for ((workload, host), tally) in self.workloads.iter().zip(workloads).zip(&tallies) {
@@ -283,11 +285,12 @@ impl Runner {
         outcome
     }
 
-    /// Returns the names of the clients, followed by those of the workloads.
+    /// Returns the names of the clients, followed by those of the workloads and of a library client.
     fn clients(&self) -> impl Iterator<Item = &str> {
         let clients = self.scenario.clients.iter().map(|client| &client.name);
         let workloads = self.workloads.iter().map(|workload| &workload.name);
-        clients.chain(workloads).map(|name| name.value.as_str())
+        let library = self.scenario.generated_workload.as_ref().and_then(|it| it.library_host());
+        clients.chain(workloads).chain(library).map(|name| name.value.as_str())
     }
 
     /// Returns the maximum time until a request's outcome is recorded, including all retries.
@@ -324,7 +327,7 @@ impl Runner {
 
     /// Runs the setup commands, and waits for the SDK's `setup_complete` message if the scenario
     /// requires it. Then sets up the generated workload, if there is one.
-    async fn set_up(&self) -> Result<Option<Workload<'_>>, String> {
+    async fn set_up(&self, library_host: Option<HostId>) -> Result<Option<Workload<'_>>, String> {
         for setup in &self.scenario.system.setup {
             CommandRunner::new(self).run_setup(setup).await?;
         }
@@ -340,7 +343,7 @@ impl Runner {
             sleep(SETUP_POLL_INTERVAL).await;
         }
         match &self.scenario.generated_workload {
-            Some(config) => generated::set_up(self, config).await.map(Some),
+            Some(config) => generated::set_up(self, config, library_host).await.map(Some),
             None => Ok(None),
         }
     }

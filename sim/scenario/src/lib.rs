@@ -26,8 +26,8 @@ pub use squall_units as units;
 
 pub use file::Scenario;
 pub use plan::{
-    ImageLookup, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry, ProjectPermissions,
-    ScenarioPlan, SystemOutline, TestHarness, TestTemplate, WorkloadClient,
+    ImageLookup, ImageReplacement, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry,
+    ProjectPermissions, ScenarioPlan, SystemOutline, TestHarness, TestTemplate, WorkloadClient,
 };
 pub use secrets::{Secrets, mask_body_credentials, mask_credentials};
 pub use servers::may_be_http;

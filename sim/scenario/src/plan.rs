@@ -217,6 +217,23 @@ pub struct ScenarioPlan {
     pub secrets: Arc<Secrets>,
     /// Set if the run is reseeded at a virtual time.
     pub branch: Option<PlannedBranch>,
+    /// Used only by real platforms.
+    pub image_replacements: Vec<ImageReplacement>,
+}
+
+/// Makes a container run a program of a Rust test instead of its own image.
+#[derive(Clone, Debug)]
+pub struct ImageReplacement {
+    /// The service or workload.
+    pub unit: String,
+    /// The name of the container in a pod. Empty for Compose.
+    pub container: String,
+    /// An image of the local Docker daemon.
+    pub image: String,
+    /// The command of the main process. Kubernetes expands `$(VAR)` in it.
+    pub command: Vec<String>,
+    /// The command that runs a health check, which follows as its arguments.
+    pub exec: Vec<String>,
 }
 
 /// A client implemented as a program. It runs on a host outside the system from the start of the
@@ -339,6 +356,7 @@ impl ScenarioPlan {
             check_command: programs.check_command,
             secrets: Arc::new(secrets),
             branch: None,
+            image_replacements: Vec::new(),
         })
     }
 

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `environment` | what the workload needs from its run |
 //! | `generator` | the operations of each checker |
+//! | `schedule` | operations with fixed start times, in place of generated ones |
 //! | `client` | the client of one node: restarts, `open`, the history and locks |
 //! | `process` | one process, and the protocol |
 //! | `ending` | the final write and reads |
@@ -13,6 +14,7 @@ mod ending;
 mod environment;
 mod generator;
 mod process;
+mod schedule;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,6 +37,7 @@ use generator::{OperationGenerator, Request};
 
 pub use ending::{ServingFailure, WorkloadEnd};
 pub use environment::{ClientCommand, WorkloadEnvironment};
+pub use schedule::schedule;
 
 /// The minimum of [`TimeLimit::Slow`].
 const SLOW_TIMEOUT: Duration = Duration::from_secs(30);
@@ -147,7 +150,14 @@ impl<'a> Workload<'a> {
         let period = self.config.interval().saturating_mul(count as u32 * burst);
         let clients = self.clients.iter().take(count).enumerate().map(async |(index, client)| {
             let random = SeededRandom::new(self.seed, &format!("client {index}"));
-            self.run_client(&mut *client.lock().await, burst, period, random).await;
+            let client = &mut *client.lock().await;
+            match &self.config.operations {
+                Some(all) => {
+                    self.run_schedule(client, all.iter().filter(|it| it.client % count == index))
+                        .await
+                }
+                None => self.run_client(client, burst, period, random).await,
+            }
         });
         join_all(clients).await;
         for (name, result) in &self.state.lock().maintenance {
@@ -172,8 +182,10 @@ impl<'a> Workload<'a> {
         let count = config.concurrency(nodes.len()).max(nodes.len());
         let node = |index: usize| nodes.get(index % nodes.len().max(1)).cloned();
         let clients = (0..count).map(|index| AsyncMutex::new(Client::new(node(index)))).collect();
+        let mut generator = OperationGenerator::new(config.generate, seed);
+        config.operations.iter().flatten().for_each(|it| generator.reserve(&it.into()));
         let state = Mutex::new(WorkloadState {
-            generator: OperationGenerator::new(config.generate, seed),
+            generator,
             sessions: 0,
             has_written: false,
             timeout: config.timeout().unwrap_or(startup_timeout),
@@ -228,7 +240,8 @@ impl<'a> Workload<'a> {
             let limit = duration(limit);
             let help =
                 "; it must print and flush one line of JSON with the `type` ok, fail or info";
-            let help = if error.is_timeout() { help } else { "" };
+            let is_program = self.config.library_client.is_none();
+            let help = if error.is_timeout() && is_program { help } else { "" };
             return Err(format!("the client could not {what}{on} within {limit}: {error}{help}"));
         }
         pause_since(start).await;

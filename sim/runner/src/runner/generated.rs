@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_check::verdict::Check;
+use squall_container::hosts::HostId;
 use squall_record::{Fault, PropertyKind};
 use squall_scenario::file::GeneratedWorkload;
 use squall_workload::generated::{
@@ -14,6 +15,7 @@ use tokio::sync::mpsc;
 
 use super::Runner;
 use super::commands::containers;
+use super::library_host::LibraryHost;
 use crate::platform::{CommandError, ContainerCommand, LineFilter};
 
 /// The name of the clients in the log.
@@ -23,8 +25,13 @@ const LABEL: &str = "client";
 pub(super) async fn set_up<'a>(
     runner: &'a Runner,
     config: &'a GeneratedWorkload,
+    library_host: Option<HostId>,
 ) -> Result<Workload<'a>, String> {
-    let environment = Box::new(RunEnvironment { runner, config });
+    let library = match config.library_client.clone().zip(library_host) {
+        Some((client, host)) => Some(LibraryHost::start(&*runner.platform, host, client).await?),
+        None => None,
+    };
+    let environment = Box::new(RunEnvironment { runner, config, library });
     Workload::set_up(environment, config, runner.seed, runner.scenario.system.startup_timeout).await
 }
 
@@ -50,6 +57,7 @@ pub(super) fn record_end(runner: &Runner, end: WorkloadEnd) {
 struct RunEnvironment<'a> {
     runner: &'a Runner,
     config: &'a GeneratedWorkload,
+    library: Option<LibraryHost>,
 }
 
 impl WorkloadEnvironment for RunEnvironment<'_> {
@@ -63,7 +71,7 @@ impl WorkloadEnvironment for RunEnvironment<'_> {
 
     /// A node has the name of its service, or that of its container if the service has several.
     fn nodes(&self) -> Vec<String> {
-        let Self { runner, config } = self;
+        let Self { runner, config, .. } = self;
         let services = runner.outline.units.iter().filter(|unit| config.is_node(&unit.name));
         let names = services.flat_map(|unit| match unit.pods.as_slice() {
             [_] => vec![unit.name.clone()],
@@ -85,6 +93,11 @@ impl WorkloadEnvironment for RunEnvironment<'_> {
         input: mpsc::Receiver<String>,
         take_line: LineFilter,
     ) -> Result<ClientCommand, CommandError> {
+        if let Some(library) = &self.library {
+            let id = self.runner.journal.reports().add_command(LABEL);
+            let container = self.config.service.as_str().into();
+            return Ok(ClientCommand { container, id, exit: library.spawn(id, input, take_line) });
+        }
         let all = containers(self.runner, &self.config.service)?;
         let (container, host) = all.into_iter().next().ok_or(CommandError::NotRunning)?;
         let id = self.runner.journal.reports().add_command(LABEL);

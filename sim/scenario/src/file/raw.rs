@@ -7,6 +7,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_check::{Invariant, InvariantRegistry, ScenarioInfo, requirements};
+use squall_host::Diagnostics;
 use squall_record::Verdict;
 use squall_yaml::{
     Either, FileProblems, Located, MergedFields, OrderedMap, SingleOrMany, YamlNode,
@@ -274,6 +275,18 @@ fn recovery(raw: Located<Either<bool, Recovery>>, problems: &mut FileProblems) -
         problems.add_with_help(raw.line, message, "`recovery: false` turns the check off");
     }
     Some(recovery)
+}
+
+impl Scenario {
+    /// Validates and completes invariants that were added in code, as if a file listed them.
+    pub fn bind_invariants(&mut self) -> Result<(), Diagnostics> {
+        let mut problems = FileProblems::new(self.file.clone());
+        let line = self.system.manifests.line();
+        let all = Vec::from_iter(self.invariants.drain(..).map(|value| Located { line, value }));
+        let workload = self.generated_workload.as_ref();
+        self.invariants = invariants(all, &self.clients, &self.phases, workload, &mut problems);
+        problems.finish(Some(()))
+    }
 }
 
 /// Binds each invariant to the scenario's clients and phases, and reports references to clients or

@@ -16,7 +16,25 @@ type RawRequest = BTreeMap<String, BTreeMap<String, Located<step::RawStep>>>;
 impl Scenario {
     /// Parses a requested step. `set_image` yields one step for each workload.
     pub fn read_step(&self, text: &str) -> Result<Vec<ScenarioStep>, Diagnostics> {
-        let (node, mut problems) = (parse(FILE, text)?, FileProblems::new(FILE));
+        let steps = self.read_planned_step(FILE, text)?;
+        let is_planned = |step: &ScenarioStep| {
+            matches!(step.action, StepAction::Exec(_) | StepAction::Chaos(_) | StepAction::Load(_))
+        };
+        let mut problems = FileProblems::new(FILE);
+        if steps.iter().any(is_planned) {
+            let message = "`exec`, `chaos` and `load` steps cannot be requested during a run";
+            problems.add_with_help(1, message, "move the step to the scenario file");
+        }
+        problems.finish(Some(steps))
+    }
+
+    /// Parses any step without `at`, which must be added to a phase before the scenario is planned.
+    pub fn read_planned_step(
+        &self,
+        file: &str,
+        text: &str,
+    ) -> Result<Vec<ScenarioStep>, Diagnostics> {
+        let (node, mut problems) = (parse(file, text)?, FileProblems::new(file));
         if let Some(at) = node.get("at") {
             problems.add_with_help(at.line, "a requested step starts immediately", "remove `at`");
         }
@@ -26,13 +44,11 @@ impl Scenario {
         });
         let form = problems.read::<RawRequest>(&root).filter(|_| problems.is_empty());
         let form = form.and_then(|mut root| root.remove("phases")?.remove("steps"));
-        let steps = form.and_then(|form| step::read(form, &self.clients, &mut problems));
-        let is_planned = |step: &ScenarioStep| {
-            matches!(step.action, StepAction::Exec(_) | StepAction::Chaos(_) | StepAction::Load(_))
-        };
-        if steps.iter().flatten().any(is_planned) {
-            let message = "`exec`, `chaos` and `load` steps cannot be requested during a run";
-            problems.add_with_help(1, message, "move the step to the scenario file");
+        let mut steps = form.and_then(|form| step::read(form, &self.clients, &mut problems));
+        for step in steps.iter_mut().flatten() {
+            if let StepAction::Chaos(applied) = &mut step.action {
+                applied.read(&mut problems);
+            }
         }
         problems.finish(steps).map_err(hints::add)
     }

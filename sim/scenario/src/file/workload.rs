@@ -1,15 +1,18 @@
 //! A `workload` with `generate`: the runner generates operations, and the user's client performs them.
 
 use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use squall_check::{
     BankInvariant, CounterInvariant, Invariant, LinearizableInvariant, ListAppendInvariant,
     LockInvariant, QueueInvariant, SetInvariant,
 };
-use squall_host::pattern;
+use squall_host::{Host, pattern};
 
 use super::Located;
 use super::values::{As, BoundedInteger, CommandLine, NonEmptyList, RawNames};
@@ -77,6 +80,33 @@ pub struct GeneratedWorkload {
     /// Further functions of the client that do not change the data, such as `compact`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "As::<NonEmptyList<String>>")]
     pub maintenance: Vec<String>,
+    /// Replaces `client` in a Rust test. `service` then names a host outside the system.
+    #[serde(skip)]
+    pub library_client: Option<LibraryClient>,
+    /// Replaces the generated operations of the phases. Sorted by time.
+    #[serde(skip)]
+    pub operations: Option<Vec<ScheduledOperation>>,
+}
+
+/// A client in the process of the runner. It receives its host, the number of the client process and a
+/// request of the protocol, and returns the response.
+#[derive(Clone)]
+pub struct LibraryClient(pub Arc<dyn Fn(Host, u32, Value) -> ResponseFuture + Send + Sync>);
+
+pub type ResponseFuture = Pin<Box<dyn Future<Output = Value> + Send>>;
+
+/// An operation with a fixed start time.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ScheduledOperation {
+    /// Relative to the start of the scenario. The operation starts later if its client is busy.
+    pub at: Duration,
+    /// The index of the client, modulo the number of clients.
+    pub client: usize,
+    pub f: String,
+    pub key: Option<u64>,
+    pub value: Value,
+    /// For `acquire`, the time after which the lock is released.
+    pub hold: Duration,
 }
 
 /// A history checker for which operations can be generated.
@@ -93,6 +123,27 @@ pub enum Generator {
 }
 
 impl GeneratedWorkload {
+    /// Creates a workload with the default settings and without a client.
+    pub fn new(generate: Generator, service: Located<String>, nodes: Vec<Located<String>>) -> Self {
+        Self {
+            generate,
+            client: Vec::new(),
+            service,
+            nodes,
+            concurrency: None,
+            rate: None,
+            timeout: None,
+            maintenance: Vec::new(),
+            library_client: None,
+            operations: None,
+        }
+    }
+
+    /// Returns the name of the host of a [`LibraryClient`].
+    pub fn library_host(&self) -> Option<&Located<String>> {
+        self.library_client.as_ref().map(|_| &self.service)
+    }
+
     /// Returns true if the clients connect to the containers of this service.
     pub fn is_node(&self, service: &str) -> bool {
         self.nodes.iter().any(|node| pattern::text(node, service))
@@ -129,6 +180,19 @@ impl GeneratedWorkload {
 }
 
 impl Generator {
+    /// Returns the functions that a client must have.
+    pub fn functions(self) -> &'static [Function] {
+        use Function::*;
+        match self {
+            Self::Set | Self::Counter => &[Add, Read],
+            Self::Queue => &[Enqueue, Dequeue, Drain],
+            Self::Bank => &[Transfer, Read],
+            Self::Linearizable => &[Write, Cas, Read],
+            Self::ListAppend => &[Txn],
+            Self::Lock => &[Acquire, Release],
+        }
+    }
+
     /// Returns the checker of the generated operations.
     pub fn checker(self) -> Invariant {
         match self {
@@ -140,5 +204,17 @@ impl Generator {
             Self::ListAppend => ListAppendInvariant::default().into(),
             Self::Lock => LockInvariant::default().into(),
         }
+    }
+}
+
+impl fmt::Debug for LibraryClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LibraryClient").finish_non_exhaustive()
+    }
+}
+
+impl PartialEq for LibraryClient {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
     }
 }

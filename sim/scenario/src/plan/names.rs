@@ -33,8 +33,9 @@ pub(super) fn check(
 ) {
     let names = scenario.clients.iter().map(|client| &client.name);
     let names = names.chain(workloads.iter().map(|workload| &workload.name));
+    let library_host = scenario.generated_workload.as_ref().and_then(|it| it.library_host());
     let mut clients: Vec<String> = Vec::new();
-    for name in names {
+    for name in names.chain(library_host) {
         let owner = match outline.unit(name) {
             Some(_) => Some(format!("a {}", outline.terms.unit)),
             None => clients.contains(&name.value).then(|| "another client".to_owned()),
@@ -204,9 +205,11 @@ impl TargetLookup<'_> {
         }
     }
 
-    fn workload(&mut self, GeneratedWorkload { service, nodes, client, .. }: &GeneratedWorkload) {
+    fn workload(&mut self, workload: &GeneratedWorkload) {
+        let GeneratedWorkload { service, nodes, client, .. } = workload;
         nodes.iter().for_each(|pattern| self.pattern(pattern));
         match self.outline.unit(service) {
+            _ if workload.library_client.is_some() => {}
             Some(_) => self.command(service, client),
             None => self.unknown(service),
         }

@@ -88,6 +88,7 @@ impl Scenario {
         let workloads: Vec<ExecStep> = self.workloads().cloned().collect();
         if let Some(workload) =
             self.generated_workload.as_ref().filter(|it| !it.is_node(&it.service))
+            && workload.library_client.is_none()
         {
             // A service without a command would run that of its image, such as `python3`, and exit.
             let has_no_command = |service: &ComposeService, _| command_line(service).is_empty();

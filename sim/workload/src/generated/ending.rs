@@ -89,7 +89,8 @@ impl Workload<'_> {
         let concurrency = self.config.concurrency(self.nodes.len());
         if let Some((f, Some(error))) = state.functions.iter().find(|(_, error)| error.is_some()) {
             Some(format!("every `{f}` was indeterminate: {error}"))
-        } else if !had_written {
+        } else if !had_written && self.config.operations.is_none() {
+            // A short schedule may have no write, and the final write is checked anyway.
             Some("no write succeeded during the phases".to_owned())
         } else if self.config.generate == Generator::Lock && concurrency == 1 {
             Some("one client cannot contend for a lock; raise `concurrency`".to_owned())

@@ -195,6 +195,15 @@ impl OperationGenerator {
         }
     }
 
+    /// Makes new keys and values differ from those of `request`, and the final reads include its keys.
+    pub(super) fn reserve(&mut self, Request { key, value, .. }: &Request) {
+        let is_txn = self.kind == Generator::ListAppend;
+        let steps = value.as_array().into_iter().flatten().filter(|_| is_txn);
+        let keys = steps.filter_map(|step| step[1].as_u64()).chain(*key);
+        self.next_key = keys.fold(self.next_key, |next, key| next.max(key.saturating_add(1)));
+        self.last_value = self.last_value.max(largest_integer(value));
+    }
+
     fn new_value(&mut self) -> u64 {
         self.last_value += 1;
         self.last_value
@@ -229,6 +238,11 @@ impl OperationGenerator {
 
 fn acquire(key: u64, hold: Duration) -> Request {
     Request { hold: Some(hold), ..Request::write(Function::Acquire, Some(key), Value::Null) }
+}
+
+fn largest_integer(value: &Value) -> u64 {
+    let items = value.as_array().into_iter().flatten();
+    items.map(largest_integer).chain(value.as_u64()).max().unwrap_or(0)
 }
 
 /// Returns the number of nested arrays and maps.
