@@ -7,6 +7,7 @@
 //! Each emulator and reference application is a Cargo feature. A disabled program stays registered,
 //! and fails to load with an error that names the feature.
 
+pub mod process;
 mod programs;
 mod tools;
 

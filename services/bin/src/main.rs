@@ -1,17 +1,11 @@
 //! `squall-service SERVICE`: runs one service of this workspace on the local machine.
 
-use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use futures::future::select_all;
-use squall_host::launch::{chain, status};
-use squall_host::{Files, Host, ProcessSpec, Shutdown, Trigger};
+use squall_host::Host;
 use squall_service::BuiltinProgram;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-
-/// Exit status for invalid arguments or input, shared by all binaries of this workspace.
-const EXIT_BAD_INPUT: u8 = 254;
+use squall_service::process::{self, EXIT_BAD_INPUT};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -62,15 +56,15 @@ fn main() -> ExitCode {
             return ExitCode::from(if bad { EXIT_BAD_INPUT } else { 0 });
         }
     };
-    log_to_stderr();
+    process::log_to_stderr();
     match arguments.command {
         Command::List => list(),
-        Command::Exec { command } => exec(&command),
+        Command::Exec { command } => run(process::exec(&command)),
         Command::Service(words) => {
             let (name, args) = words.split_first().map_or(("", &[][..]), |(n, a)| (n, a));
             match squall_service::programs().remove(name) {
                 Some(program) if args.iter().any(|arg| arg == "--help") => help(program),
-                Some(program) => serve(program, args),
+                Some(program) => run(process::serve(program.name, program.load, args)),
                 None => {
                     eprintln!("unknown service `{name}`: see `squall-service list`");
                     ExitCode::from(EXIT_BAD_INPUT)
@@ -96,93 +90,12 @@ fn list() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn exec(command: &[String]) -> ExitCode {
-    run(async {
-        let host = Host::real();
-        let done = squall_service::exec(&host, &environment(), command).await;
-        // A closed pipe must not change the status.
-        let mut out = std::io::stdout().lock();
-        let _ = out.write_all(done.stdout.as_bytes()).and_then(|()| out.flush());
-        eprint!("{}", done.stderr);
-        ExitCode::from(u8::try_from(done.status).unwrap_or(1))
-    })
-}
-
-fn serve(program: BuiltinProgram, args: &[String]) -> ExitCode {
-    let launch = ProcessSpec {
-        args: args.to_vec(),
-        env: environment(),
-        files: Files::real(),
-        ..ProcessSpec::default()
-    };
-    let loaded = match (program.load)(&launch) {
-        Ok(loaded) => loaded,
-        Err(diagnostics) => {
-            eprintln!("{diagnostics}");
-            return ExitCode::from(EXIT_BAD_INPUT);
-        }
-    };
-    run(async {
-        let (trigger, shutdown) = Shutdown::new();
-        if let Err(error) = on_signals(trigger) {
-            eprintln!("cannot listen for signals: {error}");
-            return ExitCode::FAILURE;
-        }
-        match loaded.start(Host::real(), shutdown).await {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                let output = chain(&*error);
-                if !output.is_empty() {
-                    eprintln!("{}: {output}", program.name);
-                }
-                ExitCode::from(u8::try_from(status(&*error)).unwrap_or(1))
-            }
-        }
-    })
-}
-
-fn run(work: impl Future<Output = ExitCode>) -> ExitCode {
+fn run(work: impl Future<Output = u8>) -> ExitCode {
     match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime.block_on(work),
+        Ok(runtime) => runtime.block_on(work).into(),
         Err(error) => {
             eprintln!("cannot start the runtime: {error}");
             ExitCode::FAILURE
         }
     }
-}
-
-/// Returns the environment variables, skipping non-UTF-8 ones, which no service uses.
-fn environment() -> std::collections::BTreeMap<String, String> {
-    std::env::vars_os()
-        .filter_map(|(key, value)| Some((key.into_string().ok()?, value.into_string().ok()?)))
-        .collect()
-}
-
-fn log_to_stderr() {
-    use tracing_subscriber::EnvFilter;
-    let filter =
-        EnvFilter::builder().with_default_directive(tracing::Level::INFO.into()).from_env_lossy();
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
-        .init();
-}
-
-/// Installs signal handlers: the first signal requests a graceful shutdown, the second exits.
-fn on_signals(trigger: Trigger) -> std::io::Result<()> {
-    let kinds = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::quit()];
-    let signals: std::io::Result<Vec<Signal>> = kinds.into_iter().map(signal).collect();
-    let mut signals = signals?;
-    tokio::spawn(async move {
-        any(&mut signals).await;
-        trigger.request();
-        any(&mut signals).await;
-        std::process::exit(1);
-    });
-    Ok(())
-}
-
-async fn any(signals: &mut [Signal]) {
-    select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
 }

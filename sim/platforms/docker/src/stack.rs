@@ -26,7 +26,7 @@ use squall_container::FileSource;
 use squall_host::Mutex;
 use squall_platform_common::{LABEL, RunOwner};
 use squall_scenario::file::SystemManifests;
-use squall_scenario::{Scenario, ScenarioPlan};
+use squall_scenario::{ImageReplacement, Scenario, ScenarioPlan};
 use squall_subprocess::{Probe, Subprocess};
 
 use crate::clean::COMPOSE;
@@ -132,14 +132,18 @@ impl ComposeStack {
             disks: BTreeMap::new(),
             sdk: None,
         };
-        let source = scenario_plan.permissions.source_for_file(Path::new(&*scenario.file));
-        let mut root = stack.merge_files(scenario, plan, &source).await?;
+        let directory = &scenario_plan.inputs.directory;
+        let source = scenario_plan.permissions.source(directory);
+        let mut root = stack.merge_files(scenario, directory, plan, &source).await?;
         stack.adapt(&mut root, plan, owner)?;
         if let Some(policy) = scenario_plan.permissions.pull {
             let is_built = |service: &Value| image(service).is_some_and(|it| it.starts_with(BUILT));
             for (_, service) in entries(&mut root, "services").filter(|(_, it)| !is_built(it)) {
                 service["pull_policy"] = policy.as_str().into();
             }
+        }
+        for replacement in &scenario_plan.image_replacements {
+            replace_image(&mut root["services"][&replacement.unit], replacement);
         }
         check_container_names(docker, &mut root).await?;
         for service in preflight::services_with_full_disk(scenario, plan) {
@@ -157,6 +161,7 @@ impl ComposeStack {
     async fn merge_files(
         &self,
         scenario: &Scenario,
+        directory: &Path,
         plan: &ComposePlan,
         source: &FileSource,
     ) -> Result<Value, StackError> {
@@ -165,7 +170,6 @@ impl ComposeStack {
             let why = "the system is not described by Compose files";
             return Err(StackError::Unreadable(why.to_owned()));
         };
-        let directory = Path::new(&*scenario.file).parent().unwrap_or(Path::new(""));
         let paths = named.iter().map(|path| directory.join(&path.value));
         let mut paths: Vec<String> = paths.map(|path| path.display().to_string()).collect();
         let options =
@@ -423,6 +427,24 @@ fn program() -> Result<Vec<&'static str>, StackError> {
         });
     }
     Err(StackError::NoCompose(reasons.join("; ")))
+}
+
+fn replace_image(service: &mut Value, replacement: &ImageReplacement) {
+    retain(Some(service), |key| !["build", "command", "pull_policy"].contains(&key));
+    service["image"] = replacement.image.as_str().into();
+    let escape = |word: &String| Value::from(word.replace('$', "$$"));
+    service["entrypoint"] = replacement.command.iter().map(escape).collect();
+    let Some(test) = service.pointer_mut("/healthcheck/test") else { return };
+    let command = match test.as_array().map(Vec::as_slice) {
+        Some([kind, command @ ..]) if kind == "CMD" => command.to_vec(),
+        Some([kind, script]) if kind == "CMD-SHELL" => {
+            vec!["sh".into(), "-c".into(), script.clone()]
+        }
+        Some(_) => return,
+        None => vec!["sh".into(), "-c".into(), test.clone()],
+    };
+    let exec = replacement.exec.iter().map(escape);
+    *test = ["CMD".into()].into_iter().chain(exec).chain(command).collect();
 }
 
 /// Fails if a `container_name` is already used by another container.

@@ -46,4 +46,4 @@ mod wrapper;
 
 pub use clean::clean;
 pub use context::ClusterContext;
-pub use run::{Error, run};
+pub use run::{Error, check, run};

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools;
 use serde_json::{Value, json};
 use squall_host::Diagnostic;
 use squall_kubernetes::{KubePlan, SourceObject};
 use squall_platform_common::{LABEL, RunOwner};
+use squall_scenario::ImageReplacement;
 use squall_subprocess::kubectl::Kubectl;
 
 /// Kinds that are not namespaced.
@@ -72,6 +74,21 @@ impl<'a> AppliedObjects<'a> {
             name.as_str().map(str::to_owned)
         });
         Ok(Self { kubectl, namespaces: namespaces.collect(), objects, label })
+    }
+
+    pub(crate) fn replace_image(&mut self, replacement: &ImageReplacement) {
+        let all = self.objects.iter_mut().filter(|(object, _)| object.name == replacement.unit);
+        for (_, value) in all {
+            for (path, key) in
+                POD_SPECS.into_iter().cartesian_product(["initContainers", "containers"])
+            {
+                let containers =
+                    value.pointer_mut(&format!("{path}/{key}")).and_then(Value::as_array_mut);
+                let named =
+                    containers.into_iter().flatten().find(|it| it["name"] == replacement.container);
+                named.into_iter().for_each(|container| replace_image(container, replacement));
+            }
+        }
     }
 
     /// Returns the images of all containers.
@@ -188,6 +205,25 @@ fn prepared(
         }
     }
     Some(value)
+}
+
+fn replace_image(container: &mut Value, replacement: &ImageReplacement) {
+    container["image"] = replacement.image.as_str().into();
+    container["imagePullPolicy"] = "Never".into();
+    container["command"] = json!(replacement.command);
+    container["args"] = json!([]);
+    for hook in [
+        "startupProbe",
+        "livenessProbe",
+        "readinessProbe",
+        "lifecycle/postStart",
+        "lifecycle/preStop",
+    ] {
+        if let Some(Value::Array(command)) = container.pointer_mut(&format!("/{hook}/exec/command"))
+        {
+            command.splice(..0, replacement.exec.iter().cloned().map(Value::from));
+        }
+    }
 }
 
 /// Applies [`namespace`] to an object's references and selectors.

@@ -45,6 +45,17 @@ impl From<String> for Error {
     }
 }
 
+/// Checks that every step of a plan is supported on a cluster, without starting anything.
+///
+/// # Errors
+/// Returns [`Error::Unsupported`] with a diagnostic for each unsupported step.
+pub fn check(plan: &ScenarioPlan, context: &ClusterContext) -> Result<(), Error> {
+    block_on(async {
+        let names = node_names(&context.kubectl().get("nodes").await?);
+        checked_steps(plan, &names, &NodeAccess::detect()).await.map(drop)
+    })
+}
+
 /// Runs a plan on a cluster: creates its objects in dedicated namespaces, runs the scenario, and
 /// deletes everything, even if interrupted. The plan must come from a
 /// [`ProgramRegistry`](squall_scenario::ProgramRegistry) for real platforms.
@@ -73,12 +84,8 @@ async fn run_with_cleanup(
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, Error> {
     let nodes = kubectl.get("nodes").await?;
-    let names =
-        nodes.iter().filter_map(|node| node["metadata"]["name"].as_str().map(str::to_owned));
-    let names: BTreeSet<String> = names.collect();
-    let steps = PlannedSteps::new(plan, &names).map_err(|one| Error::Unsupported(one.into()))?;
-    let access = NodeAccess::detect();
-    Diagnostics::check(steps.unsupported_steps(&access).await).map_err(Error::Unsupported)?;
+    let (names, access) = (node_names(&nodes), NodeAccess::detect());
+    let steps = checked_steps(plan, &names, &access).await?;
     clean::remove_dead(kubectl).await?;
     let owner = RunOwner::generate();
     let lock = owner.make_directory()?;
@@ -111,6 +118,20 @@ async fn run_with_cleanup(
     result.ok_or(Error::Interrupted)?
 }
 
+fn node_names(nodes: &[Value]) -> BTreeSet<String> {
+    nodes.iter().filter_map(|node| node["metadata"]["name"].as_str().map(str::to_owned)).collect()
+}
+
+async fn checked_steps<'a>(
+    plan: &'a ScenarioPlan,
+    nodes: &'a BTreeSet<String>,
+    access: &NodeAccess,
+) -> Result<PlannedSteps<'a>, Error> {
+    let steps = PlannedSteps::new(plan, nodes).map_err(|one| Error::Unsupported(one.into()))?;
+    Diagnostics::check(steps.unsupported_steps(access).await).map_err(Error::Unsupported)?;
+    Ok(steps)
+}
+
 /// Returns the first `InternalIP` of any node.
 fn address(nodes: &[Value]) -> Option<IpAddr> {
     let addresses = nodes.iter().flat_map(|node| node["status"]["addresses"].as_array());
@@ -129,7 +150,8 @@ async fn prepare(
     seed: u64,
 ) -> Result<ClusterSystem, Error> {
     let system = steps.system;
-    let objects = AppliedObjects::prepare(system, kubectl, owner).await?;
+    let mut objects = AppliedObjects::prepare(system, kubectl, owner).await?;
+    plan.image_replacements.iter().for_each(|it| objects.replace_image(it));
     clean::check_free(kubectl, &objects.namespaces).await?;
     objects.make_namespaces().await?;
     let class = claims::ensure_default_class(kubectl, owner).await?;
