@@ -12,12 +12,14 @@
 //! | `written` | recognizes written values in data |
 
 mod http_log;
+#[cfg(feature = "inspect")]
 mod inspect;
 mod request_trace;
 mod traffic;
 mod written;
 
 pub use http_log::{RawExchange, record_http};
+#[cfg(feature = "inspect")]
 pub use inspect::{
     CoreRequest, GuestState, GuestStateRequest, Inspection, InspectionRequest, inspect,
 };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use squall_check::verdict::{self, ControlResult};
 use squall_explore::BASELINE_SEED;
+#[cfg(feature = "inspect")]
 use squall_inspect::{Inspection, InspectionRequest};
 use squall_platform_simulated::{self as simulated, ShellSession};
 use squall_record::{RequestTrace, RunRecord, ValueTrace};
@@ -28,6 +29,11 @@ pub struct PlannedRun {
 }
 
 impl PlannedRun {
+    /// Creates a run that shares no controls with others.
+    pub fn new(plan: ScenarioPlan, seed: u64) -> Self {
+        Self { plan, seed, control_source: None, controls: ControlCache::new() }
+    }
+
     /// Simulates the run, and returns its complete record with secrets masked.
     pub fn simulate(&self) -> Result<RunRecord, RunError> {
         self.simulate_with(&self.options(), Arc::new(()), None)
@@ -50,13 +56,21 @@ impl PlannedRun {
         &self,
         check: impl FnOnce(RunRecord) -> RunRecord,
     ) -> Result<RunRecord, RunError> {
-        let record =
-            simulated::run_unmasked(&self.plan, exec, &self.options(), Arc::new(()), None)?;
-        self.finish(check(record), &(), simulate_control)
+        self.run_and_check(simulate_control, check)
+    }
+
+    /// Like [`Self::simulate_and_check`], on the platform on which `run` executes a plan.
+    pub fn run_and_check<E>(
+        &self,
+        run: impl Fn(&ScenarioPlan, &RunOptions) -> Result<RunRecord, E>,
+        check: impl FnOnce(RunRecord) -> RunRecord,
+    ) -> Result<RunRecord, E> {
+        self.finish(check(run(&self.plan, &self.options())?), &(), run)
     }
 
     /// Like [`Self::simulate`], with observations that do not change the run. The record and the
     /// stacks are masked.
+    #[cfg(feature = "inspect")]
     pub fn inspect(
         &self,
         request: InspectionRequest,

@@ -1,12 +1,8 @@
 //! The schedule of a CronJob or a Chaos Mesh Schedule, on the simulated calendar.
 
 use std::str::FromStr;
-use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
-use croner::Cron;
-use croner::parser::{CronParser, Seconds, Year};
 use squall_host::duration;
 
 /// Unix time at which a simulation starts by default: 2025-01-01 at 00:00 UTC.
@@ -16,7 +12,8 @@ pub const DEFAULT_START_S: u64 = 1_735_689_600;
 #[derive(Clone, Debug, PartialEq)]
 pub enum CronSchedule {
     Every(Duration),
-    Cron(Arc<Cron>),
+    #[cfg(feature = "cron")]
+    Cron(std::sync::Arc<croner::Cron>),
 }
 
 impl FromStr for CronSchedule {
@@ -29,6 +26,19 @@ impl FromStr for CronSchedule {
             let seconds = duration::parse(interval.trim())?.as_secs();
             return Ok(Self::Every(Duration::from_secs(seconds.max(1))));
         }
+        Self::from_expression(text)
+    }
+}
+
+impl CronSchedule {
+    #[cfg(not(feature = "cron"))]
+    fn from_expression(_: &str) -> Result<Self, String> {
+        Err("a cron expression needs the feature `cron` of `squall` in your Cargo.toml".to_owned())
+    }
+
+    #[cfg(feature = "cron")]
+    fn from_expression(text: &str) -> Result<Self, String> {
+        use croner::parser::{CronParser, Seconds, Year};
         if text.split_whitespace().count() != if text.starts_with('@') { 1 } else { 5 } {
             return Err("expected five fields (minute, hour, day, month, weekday)".to_owned());
         }
@@ -49,18 +59,18 @@ impl FromStr for CronSchedule {
         if cron.as_str().contains(['L', 'W', '#', '+']) {
             return Err("`L`, `W`, `#` and `+` are not supported".to_owned());
         }
-        Ok(Self::Cron(Arc::new(cron)))
+        Ok(Self::Cron(cron.into()))
     }
-}
 
-impl CronSchedule {
     /// Returns the first scheduled time after `after`. Both are relative to the Unix time `start_s`.
+    #[cfg_attr(not(feature = "cron"), allow(unused_variables))]
     pub fn next(&self, start_s: u64, after: Duration) -> Option<Duration> {
         match self {
             Self::Every(interval) => after.checked_add(*interval),
+            #[cfg(feature = "cron")]
             Self::Cron(cron) => {
                 let seconds = i64::try_from(start_s.checked_add(after.as_secs())?).ok()?;
-                let after = DateTime::<Utc>::from_timestamp(seconds, 0)?;
+                let after = chrono::DateTime::from_timestamp(seconds, 0)?;
                 let next = cron.find_next_occurrence(&after, false).ok()?.timestamp();
                 Some(Duration::from_secs(u64::try_from(next).ok()?.checked_sub(start_s)?))
             }

@@ -20,14 +20,14 @@ pub(super) fn policy(
     let prefixed = spec.schedule.split_once("TZ=").and_then(|(_, rest)| rest.split_once(' '));
     let (zone, text) =
         prefixed.unwrap_or((spec.timeZone.as_deref().unwrap_or("UTC"), &spec.schedule));
-    let Ok(schedule) = text.parse::<CronSchedule>() else {
+    let schedule = text.parse::<CronSchedule>().inspect_err(|why| {
         // The validation rules report a missing schedule.
         if !spec.schedule.is_empty() {
             let text = &spec.schedule;
-            schedule_field.report_error(format!("`{text}` is not a schedule such as `0 3 * * *`"));
+            schedule_field.report_error(format!("`{text}` is not a schedule: {why}"));
         }
-        return None;
-    };
+    });
+    let schedule = schedule.ok()?;
     if !UTC.contains(&zone) {
         field
             .key("timeZone")
