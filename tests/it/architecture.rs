@@ -141,7 +141,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ),
         ("squall-chaos", &["squall-fault", "squall-host", "squall-kubernetes", "squall-yaml"]),
         ("squall-check", &["squall-history", "squall-record", "squall-units", "squall-yaml"]),
-        // The invariants of the reference systems. Only `squall` and `squall-cli` import them.
+        // The invariants of the reference systems. Only the binary of `squall-cli` imports them.
         ("squall-ha-counter-invariants", &["squall-check"]),
         ("squall-splitdim-invariants", &["squall-check", "squall-record"]),
         ("squall-weather-patroni-invariants", &["squall-check", "squall-history", "squall-record"]),
@@ -344,7 +344,6 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         (
             "squall",
             &[
-                "squall-yaml",
                 "squall-check",
                 "squall-cli",
                 "squall-compose",
@@ -354,12 +353,19 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-fault",
                 "squall-guest",
                 "squall-host",
-                "squall-service",
+                "squall-kubernetes",
+                "squall-platform-docker",
+                "squall-platform-kubernetes",
+                "squall-platform-simulated",
                 "squall-record",
                 "squall-report",
-                "squall-platform-simulated",
+                "squall-runner",
                 "squall-scenario",
+                "squall-service",
+                "squall-subprocess",
                 "squall-testbed",
+                "squall-workload",
+                "squall-yaml",
             ],
         ),
     ]);
@@ -387,7 +393,7 @@ fn examples_do_not_depend_on_simulator() {
     assert!(examples().next().is_some());
     for example in examples() {
         let ours = example.imports.iter().filter(|import| is_workspace_crate(import));
-        let allowed = ["squall-clients", "squall-host"];
+        let allowed = ["squall-clients", "squall-etcd-client", "squall-host", "squall-resilient"];
         let others: Vec<_> = ours.filter(|import| !allowed.contains(&import.as_str())).collect();
         assert_eq!(others, [""; 0], "{}", example.directory);
     }

@@ -36,6 +36,11 @@ impl Permit {
         }
     }
 
+    /// Waits until no other test uses a real platform, because their published ports may be the same.
+    pub(crate) fn acquire_platform() -> Self {
+        Self(open("platform").filter(|file| file.lock().is_ok()))
+    }
+
     /// Returns `None` if the file is locked.
     fn try_lock(file: Option<File>) -> Option<Self> {
         let is_locked =

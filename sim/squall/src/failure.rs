@@ -5,12 +5,15 @@ use std::path::PathBuf;
 use std::{fmt, io};
 
 use squall_host::Diagnostics;
-use squall_record::{Implementation, RunRecord};
+use squall_record::{Implementation, PlatformKind, RunRecord};
 use squall_report::replay::short_hash;
 use squall_report::text::{TextReport, Verbosity};
 
 use crate::seeds::{SEED, TRACE};
-use crate::{Fault, output};
+use crate::{Fault, Operation, output, real};
+
+/// The maximum number of operations that a failure lists.
+const OPERATIONS_MAX: usize = 6;
 
 /// The reason that a test failed. Its `Display` output is a complete report.
 #[derive(Debug, thiserror::Error)]
@@ -22,6 +25,9 @@ pub enum Failure {
     /// The simulator does not work with this build's dependencies. Nothing has run.
     #[error("{0}")]
     Simulator(#[from] squall_engine::SimulatorError),
+    /// The real platform supports none of the faults that the seeds generated. A property test skips such a case.
+    #[error("this platform supports none of the generated faults")]
+    NoSupportedFault,
     /// The run for one seed failed.
     #[error("{0}")]
     Seed(Box<Failed>),
@@ -43,6 +49,10 @@ pub struct Failed {
     /// and in the output of [`crate::Test::run`], this is reduced to the faults needed for the
     /// failure. With a test template, generated faults are only in the record.
     pub faults: Vec<Fault>,
+    /// The operations of [`crate::Test::operations`], reduced like the faults.
+    pub operations: Option<Vec<Operation>>,
+    /// Whether shrinking has changed the seed.
+    pub(crate) has_other_seed: bool,
     /// The command that replays the run.
     pub replay: Replay,
     /// The HTML report, if it could be written. The record is next to it, with the extension `json`.
@@ -58,7 +68,13 @@ impl Replay {
     /// a trace hash, the command checks that it reproduces that trace.
     pub(crate) fn for_current_test(seed: Option<u64>, trace_hash: Option<&str>) -> Self {
         let package = std::env::var("CARGO_PKG_NAME").ok();
-        Self::new(seed, trace_hash, package.as_deref(), output::test_name().as_deref())
+        let platform = real::selected();
+        let trace_hash = trace_hash.filter(|_| platform.is_none());
+        let command =
+            Self::new(seed, trace_hash, package.as_deref(), output::test_name().as_deref());
+        let Some(name) = platform else { return command };
+        let with_feature = format!("cargo test --features squall/{name}");
+        Self(format!("{}={name} {}", real::ON, command.0.replacen("cargo test", &with_feature, 1)))
     }
 
     fn new(
@@ -100,6 +116,10 @@ impl Failed {
         self.cause.as_ref().is_ok_and(|record| !record.summary.unsupported.is_empty())
     }
 
+    pub(crate) fn is_simulated(&self) -> bool {
+        !self.cause.as_ref().is_ok_and(|it| it.summary.platform != PlatformKind::Simulation)
+    }
+
     /// Renders the report as `squall run` prints it.
     fn text(&self) -> io::Result<Vec<u8>> {
         let mut text = TextReport::with_layout(Vec::new(), Verbosity::Normal, usize::MAX);
@@ -121,9 +141,21 @@ impl Failed {
         }
         if !self.faults.is_empty() {
             let faults = self.faults.iter();
-            let code: Vec<String> = faults.map(|fault| format!("test.fault({fault});")).collect();
+            let mut code = Vec::from_iter(faults.map(|fault| format!("test.fault({fault});")));
+            code.extend(self.has_other_seed.then(|| format!("test.seeds({});", self.seed)));
             // The trailing newline puts even a single fault on its own line, for copying.
             text.note("faults", &(code.join("\n") + "\n"))?;
+        }
+        match self.operations.as_deref() {
+            None => {}
+            Some([]) => text.note("operations", "test.operations([]);")?,
+            Some(all) if all.len() > OPERATIONS_MAX => {
+                text.note("operations", &all.len().to_string())?
+            }
+            Some(all) => {
+                let code = all.iter().map(|it| format!("test.operations([{it}]);\n"));
+                text.note("operations", &String::from_iter(code))?;
+            }
         }
         if let Some(path) = &self.report {
             text.note("report", &path.display().to_string())?;

@@ -10,7 +10,9 @@ use std::time::Duration;
 use squall_fault::Fault::{Link, PowerOff, Process, Reset, Scale};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkDelay, LinkFault};
-use squall_scenario::file::{Located, ProcessAction, ScenarioStep, StepAction};
+use squall_host::Diagnostics;
+use squall_scenario::file::{Located, ProcessAction, Scenario, ScenarioStep, StepAction};
+use squall_yaml::parse;
 
 pub use squall_scenario::file::Links;
 
@@ -24,6 +26,8 @@ pub struct Fault {
     pub(crate) step: ScenarioStep,
     /// Whether a strategy or a seed generated the fault, which therefore need not have an effect.
     pub(crate) is_generated: bool,
+    /// The text of a step that changes the load. It is parsed once the clients are known.
+    pub(crate) load: Option<String>,
 }
 
 /// One or more fault targets: service names, container names (`SERVICE-NUMBER`) or, for link
@@ -125,8 +129,7 @@ pub fn reset(links: Links) -> Fault {
     fault(StepAction::on_links(Reset, links))
 }
 
-/// Parses any step of a scenario file, including its `when`, but not `exec`, `chaos` and `load`. Set its
-/// start with [`Fault::at`].
+/// Parses any step of a scenario file, including its `when`. Set its start with [`Fault::at`].
 ///
 /// ```
 /// use squall::{fault::step, secs};
@@ -140,9 +143,17 @@ pub fn reset(links: Links) -> Fault {
 /// Panics if `text` is not one valid step.
 #[track_caller]
 pub fn step(text: &str) -> Fault {
-    let steps = Test::new("").scenario.read_step(&at_line(located(text)));
-    match steps.map(<[_; 1]>::try_from) {
-        Ok(Ok([step])) => Fault { step, is_generated: false },
+    let keys = parse("", text)
+        .map(|node| ["load", "stop_load", "resume_load"].map(|it| node.get(it).is_some()));
+    if keys.is_ok_and(|keys| keys.contains(&true)) {
+        return Fault { load: Some(text.to_owned()), ..fault(StepAction::Load(Vec::new())) };
+    }
+    let scenario = Test::new("").scenario;
+    match scenario
+        .read_planned_step(&scenario.file, &at_line(located(text)))
+        .map(<[_; 1]>::try_from)
+    {
+        Ok(Ok([step])) => Fault { step, is_generated: false, load: None },
         Ok(Err(_)) => panic!("`{text}` is several steps; write one for each workload"),
         Err(errors) => panic!("invalid step `{text}`\n{errors}"),
     }
@@ -186,9 +197,19 @@ impl Fault {
         self.step.at + self.step.duration.unwrap_or_default()
     }
 
+    /// Returns the step for the clients of `scenario`.
+    pub(crate) fn step(&self, scenario: &Scenario) -> Result<ScenarioStep, Diagnostics> {
+        let ScenarioStep { line, at, duration, .. } = self.step;
+        let Some(value) = self.load.as_deref() else { return Ok(self.step.clone()) };
+        let step = scenario
+            .read_planned_step(&scenario.file, &at_line(Located { line, value }))?
+            .remove(0);
+        Ok(ScenarioStep { at, duration: duration.or(step.duration), ..step })
+    }
+
     /// Converts a generated step, whose time is relative to the start of the scenario.
     pub(crate) fn generated(step: ScenarioStep) -> Self {
-        Self { step, is_generated: true }
+        Self { step, is_generated: true, load: None }
     }
 }
 
@@ -196,7 +217,7 @@ impl Fault {
 fn fault(action: StepAction) -> Fault {
     let step =
         ScenarioStep { line: here().line, at: Duration::ZERO, when: None, action, duration: None };
-    Fault { step, is_generated: false }
+    Fault { step, is_generated: false, load: None }
 }
 
 #[track_caller]
@@ -215,7 +236,8 @@ impl fmt::Debug for Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ScenarioStep { at, duration, .. } = &self.step;
-        match constructor(&self.step) {
+        let load = self.load.as_ref().map(|text| format!("step({text:?})"));
+        match load.or_else(|| constructor(&self.step)) {
             Some(code) => f.write_str(&code)?,
             None => {
                 let step = ScenarioStep { at: Duration::ZERO, duration: None, ..self.step.clone() };
@@ -263,7 +285,7 @@ fn constructor(step: &ScenarioStep) -> Option<String> {
 }
 
 /// Formats a value as the Rust code that constructs it.
-struct Code<'a, T>(&'a T);
+pub(crate) struct Code<'a, T>(pub(crate) &'a T);
 
 impl fmt::Display for Code<'_, Duration> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

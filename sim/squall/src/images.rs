@@ -46,7 +46,7 @@ pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup,
 }
 
 /// Bypasses the output capture of the test harness, whose buffer is lost with a child process.
-struct Stderr;
+pub(crate) struct Stderr;
 
 impl Frontend for Stderr {
     fn print(&self, line: &str) {

@@ -36,11 +36,12 @@
 //! | to define | use |
 //! |---|---|
 //! | the system | [`Test::service`], [`Test::image`]; or [`Test::compose`], [`Test::from_file`] and [`Test::program`] |
-//! | the load | [`Test::client`] for HTTP load, [`Test::workload`] for your own code |
+//! | the load | [`Test::client`] for HTTP load, [`Test::generate`] for checked operations, [`Test::workload`] for any code |
 //! | the faults | [`Test::fault`] with the constructors in [`fault`] |
 //! | the expectations | [`Test::phase`], [`Test::invariant`], [`Test::check`] |
 //! | the seeds to run | [`Test::seeds`], [`Test::run`] |
-//! | random faults | `strategies`, for proptest (feature `proptest`) |
+//! | random faults and operations | `strategies`, for proptest (feature `proptest`) |
+//! | the platform | `SQUALL_ON=docker` or `kubernetes`, with the feature of that name |
 //!
 //! Squall has emulators for images such as `nginx` and `postgres`. Each is a Cargo feature, so a
 //! test builds only those that it uses. With the feature `cli`, a one-line `main` builds the
@@ -67,12 +68,14 @@
 //! | `service`, `client`, `phase` | builders for the parts of a test |
 //! | [`fault`] | fault constructors |
 //! | `workload` | clients written in Rust, and their return values |
+//! | `generated`, `operation` | functions that perform the operations of a checker, and operations with a start time |
 //! | `plan` | converts a test to a testbed |
 //! | `images` | image lookup |
 //! | `budget` | generated faults |
 //! | `run` | runs a test for each seed |
+//! | `real` | runs a test on Docker or Kubernetes |
 //! | `cores` | shares the cores among the seeds of all tests |
-//! | `shrink` | removes the faults that a failure does not need |
+//! | `shrink` | removes the faults and operations that a failure does not need |
 //! | `output` | the files of a failure |
 //! | `seeds` | selects the seeds from the test or the environment |
 //! | [`failure`] | the failure report and replay command |
@@ -87,10 +90,13 @@ mod client;
 mod cores;
 pub mod failure;
 pub mod fault;
+mod generated;
 mod images;
+mod operation;
 mod output;
 mod phase;
 mod plan;
+mod real;
 mod run;
 mod seeds;
 mod service;
@@ -106,9 +112,12 @@ pub use budget::{Budget, FaultSchedule, Faults};
 pub use client::Client;
 pub use failure::Failure;
 pub use fault::Fault;
+pub use generated::{Call, CallError, Generated};
 pub use http::Method;
+pub use operation::Operation;
 pub use phase::Phase;
 pub use run::Run;
+pub use serde_json::json;
 pub use service::Service;
 /// The built-in invariants. Implement [`invariant::InvariantCheck`] to add your own.
 pub use squall_check as invariant;
@@ -119,6 +128,7 @@ pub use squall_cli::{Cli, cli};
 pub use squall_guest::Guest;
 pub use squall_host::{Diagnostic, Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 pub use squall_record::{self as record, RunRecord};
+pub use squall_scenario::file::workload::Generator;
 pub use test::Test;
 pub use workload::Workload;
 

@@ -48,13 +48,11 @@ impl Test {
         let mut faults = self.faults.clone();
         for schedule in &self.schedules {
             let has_expectations = self.scenario.phases.iter().any(|it| !it.expect.is_empty());
-            let scenario = Scenario {
-                phases: vec![schedule.phase(has_expectations)?],
-                ..self.scenario.clone()
-            };
+            let (mut scenario, problems) = self.scenario(&[]);
+            scenario.phases = vec![schedule.phase(has_expectations)?];
             // Opening the testbed may run the baseline.
             let _permit = Permit::acquire(0);
-            let testbed = self.open(programs, scenario, self.problems.clone(), true)?;
+            let testbed = self.open(programs, scenario, problems, true)?;
             let (generated, notes) = (generated_faults(&testbed, schedule.seed), testbed.notes());
             if generated.is_empty() && !notes.is_empty() {
                 return Err(Failure::Input(Diagnostic::new(notes.join("\n")).into()));
@@ -140,9 +138,10 @@ impl Test {
     }
 
     /// Returns the scenario with the test's additions, and any errors in them.
-    fn scenario(&self, faults: &[(Origin, Fault)]) -> (Scenario, Vec<Diagnostic>) {
+    pub(crate) fn scenario(&self, faults: &[(Origin, Fault)]) -> (Scenario, Vec<Diagnostic>) {
         let mut scenario = self.scenario.clone();
-        let mut problems = self.problems.clone();
+        let (mut problems, mut step_errors) = (self.problems.clone(), Vec::new());
+        scenario.generated_workload = self.generated_workload(&mut problems);
         let mut report_error = |origin: &Origin, message: String, help: &str| {
             problems.push(Diagnostic::at(origin.clone(), message).help(help));
         };
@@ -158,6 +157,7 @@ impl Test {
         }
         if scenario.phases.is_empty() {
             let ends = faults.iter().map(|(_, fault)| fault.end());
+            let ends = ends.chain(self.operations.iter().flatten().map(|it| it.0.at));
             let recovery = scenario.invariants.iter().filter_map(|it| Some(it.recovery_time()?.0));
             let quiet = ends.max().unwrap_or_default() + recovery.max().unwrap_or_default() + QUIET;
             let duration = self.duration.unwrap_or(quiet);
@@ -170,6 +170,10 @@ impl Test {
         // Phases without a fixed duration count with their maximum.
         let lengths = scenario.max_phase_durations();
         let end: Duration = lengths.iter().sum();
+        if let Some(late) = self.operations.iter().flatten().find(|it| it.0.at >= end) {
+            let message = format!("{late} starts after the end of the scenario at {end:?}");
+            report_error(&start, message, "make the scenario longer");
+        }
         for (origin, fault) in faults {
             scenario.allow_ineffective_faults |= fault.is_generated;
             if fault.step.at >= end || fault.end() > end {
@@ -177,12 +181,14 @@ impl Test {
                 report_error(origin, message, "shorten it, or make the scenario longer");
                 continue;
             }
-            if fault.step.duration.is_some() && !fault.step.action.can_be_undone() {
+            let Ok(mut step) = fault.step(&scenario).map_err(|it| step_errors.extend(it.0)) else {
+                continue;
+            };
+            if step.duration.is_some() && !step.action.can_be_undone() {
                 let message = format!("{fault}: this step does not accept a duration");
                 report_error(origin, message, "remove `lasting`");
                 continue;
             }
-            let mut step = fault.step.clone();
             for (phase, duration) in scenario.phases.iter_mut().zip(&lengths) {
                 match step.at.checked_sub(*duration) {
                     Some(later) => step.at = later,
@@ -193,6 +199,8 @@ impl Test {
                 }
             }
         }
+        problems.extend(step_errors);
+        problems.extend(scenario.bind_invariants().err().into_iter().flat_map(|errors| errors.0));
         (scenario, problems)
     }
 

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
-use squall_explore::isolated::{self, ChildLimits, ChildOutcome, ForkError, TestPool};
+use squall_explore::isolated::{self, ChildLimits, ForkError, TestPool};
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::untrusted::printable;
@@ -18,11 +19,13 @@ use squall_testbed::{Frontend, PlannedRun, Testbed};
 use crate::cores::Permit;
 use crate::failure::{Failed, Failure, Replay};
 use crate::plan::generated_faults;
+use crate::real::RealPlatform;
+use crate::seeds::SeedSource;
 use crate::workload::{Workload, WorkloadSlot, WorkloadValue};
 use crate::{Fault, Test, output, seeds};
 
 /// A user check that panics on failure.
-pub(crate) type RunCheck = Box<dyn Fn(&Run) + Send + Sync>;
+pub(crate) type RunCheck = Arc<dyn Fn(&Run) + Send + Sync>;
 
 /// If this environment variable is set, a test also prints the logs of its failed or last run.
 const LOGS: &str = "SQUALL_LOGS";
@@ -63,7 +66,7 @@ impl Test {
     /// such seed, with a reduced set of faults that still causes it.
     #[track_caller]
     pub fn run(&self) {
-        if let Err(failure) = self.run_seeds().map_err(|it| self.explain(it, true)) {
+        if let Err(failure) = self.run_seeds(true).map_err(|it| self.explain(it, true)) {
             panic!("{failure}");
         }
     }
@@ -76,19 +79,31 @@ impl Test {
     /// - [`Failure::Input`] if the test or its files are invalid, or if discovery or the baseline run
     ///   has no usable result.
     /// - [`Failure::Simulator`] if the engine's self-test fails.
+    /// - [`Failure::NoSupportedFault`] if a real platform supports none of the generated faults.
     /// - [`Failure::Seed`] with the details of the lowest failing seed.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        self.run_seeds().map_err(|failure| self.explain(failure, false))
+        self.run_seeds(true).map_err(|failure| self.explain(failure, false))
     }
 
-    pub(crate) fn run_seeds(&self) -> Result<RunRecord, Failure> {
+    /// `is_first` is false for the further cases of a property test.
+    pub(crate) fn run_seeds(&self, is_first: bool) -> Result<RunRecord, Failure> {
+        self.serve_if_in_container();
         let env = |key: &str| std::env::var(key).ok();
-        let seeds = seeds::select(self.seeds.clone(), env).map_err(Diagnostics::from)?;
+        let platform = RealPlatform::from_env().map_err(Diagnostics::from)?;
+        if platform.is_some() && is_first {
+            self.check_first_programs()?;
+        }
+        let default =
+            if platform.is_some() { self.seeds.start.range() } else { self.seeds.clone() };
+        let seeds = seeds::select(default, env).map_err(Diagnostics::from)?;
         let programs = self.registry()?;
         let faults = self.all_faults(&programs)?;
         let testbed = self.testbed(&programs, &faults, true)?;
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
-        let mut result = self.run_in_parallel(&testbed, &faults, seeds);
+        let mut result = match &platform {
+            Some(platform) => self.run_on_platform(platform, &programs, &testbed, &faults, seeds),
+            None => self.run_in_parallel(&testbed, &faults, seeds),
+        };
         let record = match &result {
             Ok(record) => Some(record),
             Err(Failure::Seed(failed)) => failed.cause.as_ref().ok(),
@@ -111,13 +126,16 @@ impl Test {
     pub(crate) fn explain(&self, failure: Failure, shrinks: bool) -> Failure {
         let Failure::Seed(mut failed) = failure else { return failure };
         let Ok(programs) = self.registry() else { return Failure::Seed(failed) };
-        if shrinks {
-            failed = self.shrink_faults(&programs, failed);
+        let is_simulated = failed.is_simulated();
+        if shrinks && is_simulated {
+            failed = self.shrink(&programs, failed);
         }
         let faults = Vec::from_iter(failed.faults.iter().map(|it| self.locate(it.clone())));
+        let test = Self { operations: failed.operations.clone(), ..self.clone() };
         if let Ok(record) = &mut failed.cause {
             if record.anomalous_writes().next().is_some()
-                && let Ok(testbed) = self.testbed(&programs, &faults, false)
+                && is_simulated
+                && let Ok(testbed) = test.testbed(&programs, &faults, false)
                 && let Ok(run) = testbed.plan(Some(failed.seed))
             {
                 // Without the traces, the explanation lists the operations.
@@ -157,7 +175,10 @@ impl Test {
             }
             let Some((seed, outcome)) = pool.wait().map_err(fork_error)? else { continue };
             permits.remove(&seed);
-            let ended = self.evaluate(testbed, faults, seed, outcome);
+            let cause = outcome.value().unwrap_or_else(|(why, output)| {
+                Err(testbed.base().secrets.masked(format!("{why}\n{output}").trim_end()))
+            });
+            let ended = self.evaluate(with_generated(faults, testbed, seed), seed, cause);
             if ended.is_err() {
                 seeds = 0..0;
                 pool.retain(|other| *other < seed);
@@ -170,17 +191,13 @@ impl Test {
         result
     }
 
-    /// Converts the outcome of a seed's child process to its result.
-    fn evaluate(
+    /// Returns the result of a run with these faults.
+    pub(crate) fn evaluate(
         &self,
-        testbed: &Testbed,
-        faults: &[(Origin, Fault)],
+        faults: Vec<Fault>,
         seed: u64,
-        outcome: ChildOutcome<Result<RunRecord, String>>,
+        cause: Result<RunRecord, String>,
     ) -> Result<RunRecord, Failure> {
-        let cause = outcome.value().unwrap_or_else(|(why, output)| {
-            Err(testbed.base().secrets.masked(format!("{why}\n{output}").trim_end()))
-        });
         let summary = cause.as_ref().ok().map(|record| &record.summary);
         let mismatch = summary.and_then(|summary| self.mismatch(summary));
         match cause {
@@ -190,13 +207,11 @@ impl Test {
                 seed,
                 cause,
                 mismatch: mismatch.filter(|_| self.scenario.verdict != Verdict::Passed),
-                faults: faults
-                    .iter()
-                    .map(|(_, fault)| fault.clone())
-                    .chain(generated_faults(testbed, seed))
-                    .collect(),
+                faults,
+                operations: self.operations.clone(),
                 replay: Replay::default(),
                 report: None,
+                has_other_seed: false,
             }))),
         }
     }
@@ -215,11 +230,18 @@ impl Test {
     /// Runs one seed in the current process and evaluates the checks.
     fn run_in_process(&self, mut run: PlannedRun) -> Result<RunRecord, String> {
         enter_namespace(&run);
-        let slots: Vec<WorkloadSlot> =
-            self.workloads.iter().map(|_| WorkloadSlot::default()).collect();
+        let check = self.attach_workloads(&mut run);
+        run.simulate_and_check(check).map_err(|error| chain(&error))
+    }
+
+    /// Adds the workloads to `run`. Returns a function that adds the checks to its record.
+    pub(crate) fn attach_workloads<'a>(
+        &'a self,
+        run: &mut PlannedRun,
+    ) -> impl FnOnce(RunRecord) -> RunRecord + use<'a> {
+        let slots = Vec::from_iter(self.workloads.iter().map(|_| WorkloadSlot::default()));
         run.plan.workloads = self.workloads(&slots);
-        run.simulate_and_check(|record| self.add_checks(record, &slots))
-            .map_err(|error| chain(&error))
+        move |record| self.add_checks(record, &slots)
     }
 
     fn add_checks(&self, record: RunRecord, slots: &[WorkloadSlot]) -> RunRecord {
@@ -232,7 +254,20 @@ impl Test {
             run.record.summary.invariants.extend(results);
         }
         run.record
+            .summary
+            .invariants
+            .extend(self.functions.as_ref().and_then(|it| it.take_panic()));
+        run.record
     }
+}
+
+/// Returns `faults`, and those that `seed` generates in a scenario file.
+pub(crate) fn with_generated(
+    faults: &[(Origin, Fault)],
+    testbed: &Testbed,
+    seed: u64,
+) -> Vec<Fault> {
+    faults.iter().map(|(_, fault)| fault.clone()).chain(generated_faults(testbed, seed)).collect()
 }
 
 fn limits() -> ChildLimits {

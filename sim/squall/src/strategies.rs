@@ -1,4 +1,4 @@
-//! proptest strategies for fault schedules and load.
+//! proptest strategies for fault schedules, operations and load.
 //!
 //! ```no_run
 //! use squall::strategies::{Budget, config, faults, for_all};
@@ -19,7 +19,8 @@
 
 mod load;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed, TestCaseError, TestRunner};
@@ -28,12 +29,24 @@ pub use crate::Budget;
 pub use load::{load, pace};
 
 use crate::failure::Replay;
-use crate::{Diagnostic, Failure, FaultSchedule, Test, output};
+use crate::{Diagnostic, Failure, FaultSchedule, Generator, Operation, Test, output};
 
 /// Generates fault schedules within `budget`, for [`Test::faults`]. [`for_all`] and [`Test::run`] remove
 /// the faults that a failure does not need.
 pub fn faults(budget: Budget) -> impl Strategy<Value = FaultSchedule> + Clone {
     any::<u64>().no_shrink().prop_map(move |seed| budget.schedule(seed))
+}
+
+/// Generates about 20 operations per second for [`Test::operations`], which start `within` this time.
+/// [`for_all`] and [`Test::run`] remove those that a failure does not need.
+pub fn operations(
+    generator: Generator,
+    within: Duration,
+) -> impl Strategy<Value = Vec<Operation>> + Clone {
+    any::<u64>().no_shrink().prop_map(move |seed| {
+        let all = squall_workload::generated::schedule(generator, seed, within);
+        all.into_iter().map(Operation).collect()
+    })
 }
 
 /// Returns a configuration with `cases` cases from a fixed seed; `PROPTEST_RNG_SEED` is ignored. A failing
@@ -46,6 +59,7 @@ pub fn config(cases: u32, seed: u64) -> Config {
         rng_seed: RngSeed::Fixed(seed),
         failure_persistence: Some(Box::new(FileFailurePersistence::Direct(path))),
         max_shrink_iters: 200,
+        max_global_rejects: cases.saturating_mul(4).max(20),
         ..Config::default()
     }
 }
@@ -76,16 +90,20 @@ pub fn try_for_all<S: Strategy>(
 ) -> Result<(), Failure> {
     // proptest runs progressively smaller cases, so the last failure is the smallest.
     let smallest = RefCell::new(None::<(Test, Failure)>);
-    let is_fatal =
-        |failure: &Failure| !matches!(failure, Failure::Seed(it) if !it.is_unsupported());
+    // A real run cannot be repeated, so it cannot be shrunk.
+    let is_fatal = |failure: &Failure| !matches!(failure, Failure::Seed(it) if !it.is_unsupported() && it.is_simulated());
+    let is_first = Cell::new(true);
     let result = TestRunner::new(config).run(&strategy, |value| {
         let mut smallest = smallest.borrow_mut();
         if smallest.as_ref().is_some_and(|(_, failure)| is_fatal(failure)) {
             return Ok(());
         }
         let test = test(value);
-        match test.run_seeds() {
+        match test.run_seeds(is_first.replace(false)) {
             Ok(_) => Ok(()),
+            Err(failure @ Failure::NoSupportedFault) => {
+                Err(TestCaseError::reject(failure.to_string()))
+            }
             Err(failure) if is_fatal(&failure) => {
                 // A smaller case that cannot run does not replace a failure.
                 smallest.get_or_insert((test, failure));

@@ -4,7 +4,8 @@
 //! Errors are stored with the source line that caused them, and reported together when the test
 //! runs. Out of scope: running (`run`).
 
-use std::collections::BTreeMap;
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
 use std::ops::Range;
 use std::panic::Location;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use squall_check::{Invariant, InvariantRegistry};
 use squall_compose as compose;
 use squall_container::WithOrigin;
+use squall_guest::Guest;
 use squall_host::launch::ProgramLoader;
 use squall_host::{
     Diagnostic, Diagnostics, Host, Origin, ProcessSpec, Program, ProgramInfo, Shutdown,
@@ -30,6 +32,8 @@ use squall_scenario::{ProjectPermissions, Scenario};
 use crate::budget::{FaultSchedule, Faults};
 use crate::client::{self, Client};
 use crate::fault::Fault;
+use crate::generated::Functions;
+use crate::operation::Operation;
 use crate::phase::{self, Phase};
 use crate::run::{Run, RunCheck};
 use crate::seeds::{self, SeedSource};
@@ -38,6 +42,7 @@ use crate::workload::{AsyncWork, Workload, WorkloadValue};
 
 /// A builder for a simulation test. Its methods can be chained, and [`Test::run`] can be called any
 /// number of times.
+#[derive(Clone)]
 pub struct Test {
     /// The scenario built so far. It does not yet include `faults` or, for a test without phases,
     /// the duration.
@@ -49,10 +54,14 @@ pub struct Test {
     pub(crate) directory: Option<PathBuf>,
     pub(crate) services: Vec<compose::ComposeService>,
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
+    /// The names of the programs that are guests.
+    pub(crate) guests: BTreeSet<String>,
     pub(crate) faults: Vec<(Origin, Fault)>,
     pub(crate) schedules: Vec<FaultSchedule>,
     pub(crate) duration: Option<Duration>,
     pub(crate) workloads: Vec<(Located<String>, AsyncWork)>,
+    pub(crate) functions: Option<Functions>,
+    pub(crate) operations: Option<Vec<Operation>>,
     pub(crate) checks: Vec<(String, RunCheck)>,
     pub(crate) seeds: Range<u64>,
     pub(crate) problems: Vec<Diagnostic>,
@@ -177,10 +186,13 @@ impl Test {
             directory: None,
             services: Vec::new(),
             programs: BTreeMap::new(),
+            guests: BTreeSet::new(),
             faults: Vec::new(),
             schedules: Vec::new(),
             duration: None,
             workloads: Vec::new(),
+            functions: None,
+            operations: None,
             checks: Vec::new(),
             seeds: seeds::DEFAULT,
             problems: Vec::new(),
@@ -214,10 +226,13 @@ impl Test {
 
     /// Registers the program for a service or image of the Compose file, or for a name in the
     /// scenario's `use`. `load` either reads arguments, environment and files as the
-    /// service's `main` does, or is a [`Guest`](crate::Guest): an unmodified program on the local
+    /// service's `main` does, or is a [`Guest`]: an unmodified program on the local
     /// machine.
     #[track_caller]
-    pub fn program(&mut self, name: &str, load: impl Into<ProgramLoader>) -> &mut Self {
+    pub fn program(&mut self, name: &str, load: impl Into<ProgramLoader> + Any) -> &mut Self {
+        if (&load as &dyn Any).is::<Guest>() {
+            self.guests.insert(name.to_owned());
+        }
         self.programs.insert(name.to_owned(), (here(), load.into()));
         self
     }
@@ -245,8 +260,7 @@ impl Test {
         self.add(service::service(name, here()))
     }
 
-    /// Adds a service that runs `image`. If an image such as `nginx`, `haproxy` or `postgres` is
-    /// absent, Squall's emulator runs instead.
+    /// Adds a service that runs `image`, unless [`Test::use_implementation`] selects a substitute.
     #[track_caller]
     pub fn image(&mut self, name: &str, image: &str) -> Service<'_> {
         let mut service = service::service(name, here());
@@ -342,7 +356,7 @@ impl Test {
         self
     }
 
-    /// Sets the duration of a test without phases. Default: until the last fault has ended, plus the
+    /// Sets the duration of a test without phases. Default: until the last fault or operation, plus the
     /// longest `within` of an invariant, plus 10s.
     pub fn duration(&mut self, duration: Duration) -> &mut Self {
         self.duration = Some(duration);
@@ -372,7 +386,7 @@ impl Test {
         what: &str,
         check: F,
     ) -> &mut Self {
-        self.checks.push((what.to_owned(), Box::new(check)));
+        self.checks.push((what.to_owned(), Arc::new(check)));
         self
     }
 

@@ -3,6 +3,7 @@
 
 mod clients;
 mod files;
+mod generated;
 mod library;
 mod parallel;
 mod replay;
