@@ -75,7 +75,8 @@ fn interrupted_commands_leave_nothing_behind() {
         kill_process(Pid::from_child(&child), signal).unwrap();
         let output = child.wait_with_output().unwrap();
         assert_eq!(err(&output).contains("| started"), args.contains("--logs"), "{}", err(&output));
-        let has_status = err(&output).contains("interrupted, without a verdict (phase 1 of 1: all)");
+        let has_status =
+            err(&output).contains("interrupted, without a verdict (phase 1 of 1: all)");
         assert_eq!(has_status, args.contains("--logs"), "{}", err(&output));
         wait_for("all processes to exit", || {
             processes(directory.path().to_str().unwrap()).is_empty().then_some(())

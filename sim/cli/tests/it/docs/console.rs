@@ -32,18 +32,20 @@ fn console_blocks_show_the_output_of_their_commands() {
 }
 
 #[test]
+#[ignore = "takes a minute"]
 fn tutorial_shows_the_output_of_its_commands() {
     check_tutorial(TUTORIAL, "examples/tutorial", &["docker-compose.yml", "nginx.conf"]);
 }
 
 #[test]
+#[ignore = "takes half a minute"]
 fn fix_guide_shows_the_output_of_its_commands() {
     check_tutorial(FIX_GUIDE, "examples/tutorial", &[]);
 }
 
 #[test]
 #[needs(GUESTS, PYTEST)]
-#[ignore = "takes two minutes"]
+#[ignore = "takes up to eight minutes"]
 fn pytest_tutorial_shows_the_output_of_its_commands() {
     check_tutorial(PYTEST_TUTORIAL, "examples/backend/payments", &["payments.py", "scenario.yaml"]);
 }
