@@ -47,11 +47,11 @@ def resolved_tokio():
 
 def test_with_and_without_bug():
     print("tokio", resolved_tokio()["version"])
-    cargo("test", prints=["replica_is_killed ... ok", "other_replica ... ok"])
-    correct, bug = "proxy_connect_timeout 1s;", "proxy_connect_timeout 1s; proxy_next_upstream off;"
-    replace(Path("nginx.conf"), correct, bug)
-    cargo("test", "--test", "compose", succeeds=False, prints=["no-failed-request", "SQUALL_SEED="])
-    replace(Path("nginx.conf"), bug, correct)
+    cargo("test", prints=["balances_sum_to_zero ... ok", "generated_faults ... ok"])
+    correct, bug = "program(spec, Commit::Together)", "program(spec, Commit::Separately)"
+    replace(Path("src/lib.rs"), correct, bug)
+    cargo("test", "--test", "first", succeeds=False, prints=["FAIL", "SQUALL_SEED="])
+    replace(Path("src/lib.rs"), bug, correct)
 
 
 def test_broken_wakeups():

@@ -303,7 +303,11 @@ pub(super) const CHECKS: &[Check] = &[
         command: r#"
             unset SQUALL_ENGINES SQUALL_PULL
             "$SQUALL" run tests/real/docker.yaml --on docker
-            "$SQUALL" run scenarios/postgres-compose/kill-follower.yaml --on docker"#,
+            "$SQUALL" run scenarios/postgres-compose/kill-follower.yaml --on docker
+            for image in nginx:1.27 postgres:16; do
+                docker image inspect "$image" >/dev/null 2>&1 || tests/real/images/make-images "$image"
+            done
+            SQUALL_ON=docker cargo test --locked --workspace --test ledger first::"#,
     },
     Check {
         name: "step-fixtures",
@@ -350,7 +354,7 @@ pub(super) const CHECKS: &[Check] = &[
         timeout: Duration::from_mins(15),
         command: "
             cargo package --locked --allow-dirty --workspace --no-verify \
-                --exclude '*-example' --exclude squall-tests --exclude squall-calibrate \
+                --exclude '*-example' --exclude ledger --exclude election --exclude squall-tests --exclude squall-calibrate \
                 --exclude workspace-hack --exclude xtask
             xtask/release.sh
             /usr/bin/python3 tests/real/packages.py

@@ -1,0 +1,4 @@
+//! Fault tests of the ledger: written faults, generated ones, and a bug that proptest finds.
+
+mod first;
+mod generated;
