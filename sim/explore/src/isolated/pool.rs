@@ -72,9 +72,7 @@ impl<K, T> ChildPool<K, T> {
 
     /// A pool for a [`super::TestPool`].
     pub(super) fn in_test(limits: ChildLimits) -> Self {
-        // The child inherits the memory of all other tests, which must not count against its limit.
-        let memory_bytes = limits.memory_bytes.saturating_add(data_bytes().unwrap_or(0));
-        let mut pool = Self::new(ChildLimits { memory_bytes, ..limits });
+        let mut pool = Self::new(limits);
         pool.is_in_test = true;
         pool
     }
@@ -108,7 +106,10 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
         let (output, output_writer) = pipe()?;
         let deadline = Instant::now() + self.limits.real_time;
         let output_fd = (!self.is_in_test).then_some(output_writer.as_fd());
-        let pid = sys::fork(output_fd, self.limits.memory_bytes, || {
+        // The child inherits the memory of all other tests, which must not count against its limit.
+        let inherited = || self.is_in_test.then(data_bytes).flatten().unwrap_or(0);
+        let memory_bytes = || self.limits.memory_bytes.saturating_add(inherited());
+        let pid = sys::fork(output_fd, memory_bytes, || {
             let value = work();
             let mut out = io::BufWriter::new(File::from(value_writer));
             let sent = serde_json::to_writer(&mut out, &value)

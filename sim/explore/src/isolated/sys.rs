@@ -13,13 +13,13 @@ use rustix::process::{Pid, Resource, Rlimit, Signal};
 pub(super) const PANICKED: i32 = 101;
 
 /// Runs `work` in a forked child, which exits with the returned status. If an output fd is given,
-/// the child's stdout and stderr are redirected to it.
+/// the child's stdout and stderr are redirected to it. The child evaluates `memory_bytes`.
 ///
 /// The caller must ensure that the process is single-threaded, or that `work` needs no lock that
 /// another thread may hold.
 pub(super) fn fork(
     output: Option<BorrowedFd<'_>>,
-    memory_bytes: u64,
+    memory_bytes: impl FnOnce() -> u64,
     work: impl FnOnce() -> i32,
 ) -> io::Result<Pid> {
     let parent = rustix::process::getpid();
@@ -28,7 +28,7 @@ pub(super) fn fork(
     match unsafe { libc::fork() } {
         -1 => Err(io::Error::last_os_error()),
         0 => {
-            let status = match set_up_child(parent, output, memory_bytes) {
+            let status = match set_up_child(parent, output, memory_bytes()) {
                 Ok(()) => catch_unwind(AssertUnwindSafe(work)).unwrap_or(PANICKED),
                 Err(error) => {
                     eprintln!("cannot prepare the child: {error}");
