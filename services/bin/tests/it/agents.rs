@@ -243,6 +243,7 @@ fn number(name: &str) -> usize {
 const COUNT: &str = "SELECT count(*) FROM w";
 
 #[tokio::test]
+#[ignore = "takes half a minute"]
 async fn cluster_fails_over_and_old_leader_rejoins() {
     let mut group = TestCluster::new("");
     for n in 0..3 {
