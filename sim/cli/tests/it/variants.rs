@@ -232,7 +232,7 @@ fn update_regenerates_readme_tables() {
     let parts =
         ["| web | killed | 15 | failed | no-failed-request | 2 ms |\n<!-- /table -->\n\nand\n"];
     assert_contains(&text, &parts);
-    assert!(text.contains("| web | - | 10 | 10 | 0 | 0 | passed | - | 2 ms |"), "{text}");
+    assert!(text.contains("| web | - | 15 | 15 | 0 | 0 | passed | - | 2 ms |"), "{text}");
     assert!(text.ends_with("<!-- /table -->\nthe end\n") && !text.contains("old"), "{text}");
     expect_status(&directory, check, 0);
     for (text, wanted) in [
