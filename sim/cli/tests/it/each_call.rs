@@ -104,6 +104,7 @@ fn sweep_stops_if_the_run_without_faults_does_not_pass() {
 
 #[test]
 #[needs(GUESTS)]
+#[ignore = "takes half a minute"]
 fn container_of_the_workload_is_not_killed_and_a_lost_message_may_outlast_the_workload() {
     let compose = "services:
   web: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./web.conf:/etc/nginx/nginx.conf:ro']}

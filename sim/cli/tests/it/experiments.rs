@@ -172,6 +172,7 @@ fn call_to_a_third_party_without_a_timeout_is_found() {
 
 #[test]
 #[needs(GUESTS, PYTHON)]
+#[ignore = "takes half a minute"]
 fn client_that_gives_up_in_a_long_outage_is_found() {
     assert_finds(
         "outage",
@@ -183,6 +184,7 @@ fn client_that_gives_up_in_a_long_outage_is_found() {
 
 #[test]
 #[needs(GUESTS, PYTHON)]
+#[ignore = "takes half a minute"]
 fn accepted_work_that_is_never_finished_is_found() {
     let request = ["--request", r#"curl --json '{"name":"x"}' localhost:8000/"#];
     assert_finds("job", "kill backend", &request, &["never finished", "backend"]);

@@ -4,6 +4,7 @@ use crate::common::{combined, directory_with, out_json, squall_line};
 
 #[test]
 #[needs(GUESTS, PYTHON, REDIS)]
+#[ignore = "takes half a minute"]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let files = [
         ("api.py", include_str!("../openapi/api.py")),

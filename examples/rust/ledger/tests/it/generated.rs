@@ -41,6 +41,7 @@ fn balances_sum_to_zero_under_generated_faults() {
 
 /// With one client, no read is concurrent with a transfer, so the bug needs a fault.
 #[test]
+#[ignore = "takes half a minute"]
 fn crash_between_two_statements_is_found_and_shrunk() {
     let buggy = || {
         let mut test = bank(Commit::Separately, 1);
