@@ -1,5 +1,6 @@
 import http.client
 import json
+import time
 from pathlib import Path
 
 import protocol
@@ -30,6 +31,8 @@ class Client(protocol.Client):
             if not call(connection, "GET", "sys/seal-status")["initialized"]:
                 call(connection, "POST", "sys/storage/raft/join", leader_api_addr=f"http://{first.host}:8200")
             unseal(connection)
+            if protocol.WORKAROUNDS:
+                time.sleep(3)  # The node unseals in the background, and must not receive the key again: see BUG.md.
         servers = call(first, "GET", "sys/storage/raft/configuration")["data"]["config"]["servers"]
         if sum(server["voter"] for server in servers) < len(connections):
             raise Error("not all nodes are voters")
