@@ -6,6 +6,7 @@ SCHEMA='{"name": "test", "version": "1.0.0", "tables": {
   "requests": {"columns": {"id": {"type": "string"}}}}}'
 
 has_left() { grep -qs '"note":"left"' /data/db; }
+is_joining() { [[ $(ovs-appctl --target=/tmp/control cluster/status test) == *"Status: joining"* ]]; }
 
 if [[ $HOSTNAME == node1 && ! -e /data/db ]]; then
     echo "$SCHEMA" >/tmp/schema
@@ -19,6 +20,7 @@ sync /data
 
 # The thresholds for automatic compaction are not configurable.
 while sleep $((2 + RANDOM % 4)); do
+    if [[ $WORKAROUNDS != off ]] && is_joining; then continue; fi # See BUG.md.
     if has_left; then command=exit; else command=ovsdb-server/compact; fi
     ovs-appctl --target=/tmp/control $command || true
 done &
