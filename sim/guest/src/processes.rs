@@ -57,7 +57,7 @@ pub(crate) struct GuestProcess {
     pub(crate) cpu_limits_s: [u64; 2],
     /// The process's pidfd, from [`Self::open_pidfd`] until it has exited.
     pidfd: Option<OwnedFd>,
-    /// The file that [`Self::caught_signals`] reads, from its first use until the process has exited.
+    /// The file that [`Self::has_default_action`] reads, from its first use until the process has exited.
     stat_file: Option<File>,
     /// Handler address and `sa_flags`, indexed by signal number.
     actions: [(u64, u64); 65],
@@ -208,18 +208,28 @@ impl GuestProcess {
         self.actions[signal as usize]
     }
 
-    /// Returns the mask of the standard signals that have a handler in the kernel. Every trapped
+    /// Returns true if the kernel has the default action for a standard signal. Every trapped
     /// instruction may need it, so this rereads an open `stat` file, which is several times faster
     /// than reading `status`.
-    pub(crate) fn caught_signals(&mut self) -> Option<u64> {
+    pub(crate) fn has_default_action(&mut self, signal: i32) -> Option<bool> {
         if self.stat_file.is_none() {
             self.stat_file = File::open(format!("/proc/{0}/task/{0}/stat", self.pid)).ok();
         }
         let mut buffer = [0; 1_024];
         let length = self.stat_file.as_ref()?.read_at(&mut buffer, 0).ok()?;
         let stat = String::from_utf8_lossy(&buffer[..length]);
-        // `sigcatch` is field 34, and the name is field 2 (proc_pid_stat(5)).
-        stat.rsplit_once(") ")?.1.split(' ').nth(31)?.parse().ok()
+        // `sigignore` and `sigcatch` are fields 33 and 34, and the name is field 2 (proc_pid_stat(5)).
+        let mut masks = stat.rsplit_once(") ")?.1.split(' ').skip(30).map(str::parse::<u64>);
+        let (ignored, caught) = (masks.next()?.ok()?, masks.next()?.ok()?);
+        Some((ignored | caught) >> (signal - 1) & 1 == 0)
+    }
+
+    /// Updates the action of a signal that is about to be delivered. The kernel restores the default if a
+    /// fault raises a signal that is blocked or ignored (`force_sig_info_to_task` in kernel/signal.c).
+    pub(crate) fn update_fault_action(&mut self, signal: i32) {
+        if FAULT_SIGNALS.contains(&signal) && self.has_default_action(signal) == Some(true) {
+            self.actions[signal as usize].0 = libc::SIG_DFL as u64;
+        }
     }
 
     pub(crate) fn set_action(&mut self, signal: usize, action: (u64, u64)) {

@@ -220,6 +220,7 @@ fn deliver(sandbox: &mut Sandbox, thread: ThreadId, signal: i32) -> bool {
         libc::SIGSTOP if !sandbox.processes[process].is_stopped_by(signal) => 0,
         signal => signal,
     };
+    sandbox.processes[process].update_fault_action(signal);
     let is_fatal = sandbox.processes.is_fatal_signal(process, signal);
     sandbox.processes[process].reset_one_shot_handler(signal);
     if is_fatal {

@@ -182,7 +182,7 @@ impl<C> Scheduler<C> {
         let tid = self.threads[thread].tid;
         let process = &mut processes[self.threads[thread].process];
         let (handler, _) = process.action(libc::SIGSEGV);
-        if handler <= libc::SIG_IGN as u64 || process.caught_signals()? & SIGSEGV_BIT != 0 {
+        if handler <= libc::SIG_IGN as u64 || !process.has_default_action(libc::SIGSEGV)? {
             return None;
         }
         // The handler is the first field of struct sigaction. The kernel has kept the others.

@@ -1,5 +1,6 @@
 //! Conformance tests: each program must print the same output as a guest as it did on real Linux.
 
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -159,6 +160,18 @@ fn semaphores_and_message_queues_block_in_virtual_time() {
 fn guest_cannot_enable_aslr_or_disable_instruction_traps() {
     let lines = run_twice(&[GuestHost("one", &[&compile("linux/traps.c", "traps")])]);
     assert_eq!(texts(&lines), ["done"]);
+}
+
+#[test]
+#[needs(GUESTS)]
+fn fault_terminates_an_init_process_that_blocks_or_ignores_its_signal() {
+    let program = compile("linux/forced_signal.c", "forced_signal");
+    for mode in ["blocked", "ignored"] {
+        let native = squall_testing::command(&program).arg(mode).output().unwrap();
+        assert_eq!(native.status.signal(), Some(libc::SIGSEGV), "{mode}, on Linux");
+        let lines = run_twice(&[GuestHost("one", &[&program, mode])]);
+        assert_eq!(texts(&lines), [mode, &format!("ended: {mode}")]);
+    }
 }
 
 #[test]
