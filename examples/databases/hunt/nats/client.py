@@ -3,7 +3,7 @@ import random
 import time
 
 import nats
-from protocol import Rejected, Store, serve
+from protocol import WORKAROUNDS, Rejected, Store, serve
 
 run = asyncio.new_event_loop().run_until_complete
 WRONG_LAST_SEQUENCE = 10071, 10164
@@ -40,7 +40,7 @@ class Client(Store):
         if text != self.encode(old):
             raise Rejected
         if not self.update(request["key"], revision, self.encode(new)):
-            raise Rejected
+            raise OSError("wrong last sequence") if WORKAROUNDS else Rejected  # See BUG.md.
 
     def read(self, request):
         if request["key"] is None:
@@ -70,6 +70,12 @@ class Client(Store):
 
     def step_down(self, _):
         run(self.connection.request("$JS.API.STREAM.LEADER.STEPDOWN.KV_rows", timeout=1))
+
+    def scale(self, _):
+        """Changes the number of replicas."""
+        config = run(self.jetstream.stream_info("KV_rows")).config
+        config.num_replicas = random.choice([count for count in (1, 2, 3) if count != config.num_replicas])
+        run(self.jetstream.update_stream(config))
 
 
 serve(Client(), transient=(OSError, nats.errors.Error))

@@ -14,3 +14,4 @@ variants:
     system: {preemptions: []}
     workload: {generate: linearizable, rate: 10/s, maintenance: [step_down]}
     invariants: [linearizable]
+  membership: {workload: {maintenance: [step_down, scale]}}
