@@ -15,3 +15,6 @@ variants:
   watch:
     system: {override: {services: {client: {environment: {READ_FROM: watch}}}}}
     workload: {generate: set, concurrency: 3, maintenance: [defragment, move_leader]}
+  membership:
+    system: {override: {services: {etcd1: {command: python3 /rejoin.py, volumes: [./rejoin.py:/rejoin.py:ro]}}}}
+    explore: {model: [crash, network]}

@@ -5,3 +5,15 @@ description: >-
 system: {compose: compose.yml}
 workload: {generate: set, client: python3 /client.py, service: client, nodes: 'node*', concurrency: 3, rate: 3/s, maintenance: [rewrite, repair]}
 explore: {model: [crash, network]}
+variants:
+  membership:
+    system:
+      override:
+        services:
+          node4:
+            image: squall-hunt-garage
+            command: bash /start.sh
+            restart: always
+            hostname: node4
+            volumes: [./start.sh:/start.sh:ro, ./garage.toml:/etc/garage.toml:ro, /data]
+    workload: {maintenance: [change_layout]}

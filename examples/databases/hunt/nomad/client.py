@@ -43,6 +43,13 @@ class Client(protocol.Client):
         server = random.choice(self.call("GET", "operator/raft/configuration")["Servers"])
         self.call("PUT", f"operator/raft/transfer-leadership?id={server['ID']}")
 
+    def remove_peer(self, _):
+        """Removes a follower from the Raft configuration. The leader adds it again within a minute."""
+        servers = self.call("GET", "operator/raft/configuration")["Servers"]
+        if len(servers) < 3:
+            raise protocol.Rejected
+        self.call("DELETE", f"operator/raft/peer?id={random.choice([it for it in servers if not it['Leader']])['ID']}")
+
     def rotate_key(self, _):
         """Encrypts all variables with a new key."""
         self.call("PUT", "operator/keyring/rotate?full=true")

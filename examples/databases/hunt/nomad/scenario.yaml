@@ -12,3 +12,5 @@ workload:
   rate: 10/s
   maintenance: [transfer_leadership, rotate_key, collect_garbage]
 explore: {model: [crash, network, power_loss]}
+variants:
+  membership: {workload: {maintenance: [transfer_leadership, remove_peer]}}

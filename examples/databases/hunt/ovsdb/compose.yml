@@ -1,5 +1,6 @@
 x-image: &image {image: squall-hunt-ovsdb, build: .}
-x-node: &node {<<: *image, command: bash /start.sh, environment: {OVS_RUNDIR: /tmp}, restart: always}
+# As process 1, the server would abort on SIGTERM.
+x-node: &node {<<: *image, command: bash /start.sh, init: true, environment: {OVS_RUNDIR: /tmp}, restart: always}
 
 services:
   node1: {<<: *node, hostname: node1, volumes: [./start.sh:/start.sh:ro, node1:/data], networks: {default: {ipv4_address: 10.5.0.11}}}

@@ -15,4 +15,7 @@ variants:
   membership:
     explore:
       model: [network] # A server that crashes while it leaves may not record its removal, and start.sh would not replace it.
-      faults: [*transfer, command: {name: leave, run: ovs-appctl --target=/tmp/control cluster/leave test}]
+      faults:
+        - *transfer
+        # The command has no effect on node1, so that at least one member remains.
+        - command: {name: leave, run: [bash, -c, '[[ $HOSTNAME == node1 ]] || ovs-appctl --target=/tmp/control cluster/leave test']}

@@ -6,5 +6,3 @@ description: >-
 system: {compose: compose.yml}
 workload: {generate: set, client: python3 /client.py, service: client, nodes: 'vault*', maintenance: [step_down]}
 explore: {model: [crash, network, power_loss]}
-variants:
-  unseal-twice: {system: {override: {services: {client: {environment: {WORKAROUNDS: "off"}}}}}} # Finds the bug of BUG.md.
