@@ -143,3 +143,5 @@ phases:
 invariants:
   - every-request-answered
   - no-empty-success
+
+tolerance: {absolute: 500ms} # for `squall compare`

@@ -198,7 +198,7 @@ def pod_security():
 
 
 def pods_that_cannot_start():
-    Sweep("--jobs=1000", "--worker-timeout=10s").expect(254, "Insufficient cpu")
+    Sweep("--jobs=1000").expect(254, "Insufficient cpu")
     Sweep("--worker-image=localhost/missing:1").expect(254, "cannot pull the image")
 
 

@@ -17,7 +17,9 @@ mod records;
 mod runs;
 
 use squall_report::comparison::VersionDifferences;
+use squall_report::metrics::MetricTolerance;
 use squall_report::page::NamedRun;
+use squall_scenario::Scenario;
 use squall_testbed::{ScenarioVersion, open_versions};
 use squall_view::output::OutputFormat;
 
@@ -67,7 +69,7 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
         let plans = plans.map(|version| (&*version.name, &version.testbed));
         let mut runs = runs::run_all(args, &plans)?.into_iter();
         let runs = versions.each_ref().map(|_| runs.next().unwrap_or_default());
-        let tolerance = args.tolerance(&versions[0].testbed.base().scenario);
+        let tolerance = tolerance(&versions[0].testbed.base().scenario);
         let differences = VersionDifferences::new(&runs, &tolerance);
         check_stdout(print::print(args, &versions, &runs, &differences))?;
         if args.html.is_some() {
@@ -85,4 +87,12 @@ fn first_run(args: &CompareArgs, version: &ScenarioVersion) -> Result<NamedRun, 
     let run = version.testbed.plan(args.seeds.range().next()).map_err(reject_input)?;
     let record = origin::simulate_with_traces(&run, None).map_err(simulator_error)?;
     Ok(NamedRun { name: version.name.clone(), record })
+}
+
+fn tolerance(scenario: &Scenario) -> MetricTolerance {
+    let configured = scenario.tolerance;
+    MetricTolerance {
+        relative: configured.relative.0,
+        time_ms: configured.absolute.as_secs_f64() * 1e3,
+    }
 }

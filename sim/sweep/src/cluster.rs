@@ -40,7 +40,6 @@ mod worker;
 use std::num::NonZeroUsize;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
-use std::time::Duration;
 
 use squall_explore::isolated::ChildLimits;
 use squall_subprocess::kubectl::Kubectl;
@@ -69,8 +68,6 @@ pub struct ClusterOptions {
     /// Number of parallel runs of a worker.
     pub jobs: NonZeroUsize,
     pub limits: ChildLimits,
-    /// Maximum real time without a running pod.
-    pub timeout: Duration,
     /// The arguments with which this executable opens the same scenarios with [`IMAGE_TABLE`], and
     /// calls [`serve`].
     pub worker_args: Vec<String>,

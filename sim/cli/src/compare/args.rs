@@ -7,8 +7,6 @@ use std::time::Duration;
 use clap::ValueEnum;
 use squall_record::Selection;
 use squall_report::comparison::SEEDS_MIN;
-use squall_report::metrics::MetricTolerance;
-use squall_scenario::Scenario;
 use squall_sweep::SeedRange;
 
 use crate::options::duration;
@@ -75,10 +73,6 @@ pub(crate) struct CompareArgs {
     /// The seeds to run, at least 11: A..B (excluding B) or A..=B
     #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = seeds)]
     pub(crate) seeds: SeedRange,
-    /// Absolute tolerance for times, in addition to a relative one of 15% [default: the scenario's
-    /// `tolerance`, or 100ms]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub(crate) tolerance: Option<Duration>,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N")]
     pub(crate) jobs: Option<NonZeroUsize>,
@@ -88,17 +82,6 @@ pub(crate) struct CompareArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = CompareFormat::Text)]
     pub(crate) format: CompareFormat,
-}
-
-impl CompareArgs {
-    /// Returns the scenario's tolerance, with `--tolerance` applied.
-    pub(super) fn tolerance(&self, scenario: &Scenario) -> MetricTolerance {
-        let configured = scenario.tolerance;
-        MetricTolerance {
-            relative: configured.relative.0,
-            time_ms: self.tolerance.unwrap_or(configured.absolute).as_secs_f64() * 1e3,
-        }
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

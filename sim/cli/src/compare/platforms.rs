@@ -67,7 +67,7 @@ pub(super) fn run_both(
     }
     let seeds = runs::run_all(args, &[("the simulation", &testbed)])?.concat();
     let (name, tolerance) =
-        (&simulated.plan.scenario.name, args.tolerance(&simulated.plan.scenario));
+        (&simulated.plan.scenario.name, super::tolerance(&simulated.plan.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {
         real.origin.build = Some(origin::build_info());
         let replay = context.invocation.replay(&args.file, &args.selection, Some(seed));

@@ -49,7 +49,7 @@ pub(super) fn print(
         }
     } else {
         writeln!(out, "{scenario}: no significant difference over {seeds} seeds")?;
-        let MetricTolerance { relative, time_ms } = args.tolerance(&old.testbed.base().scenario);
+        let MetricTolerance { relative, time_ms } = super::tolerance(&old.testbed.base().scenario);
         let percent = relative * 100.0;
         if differences.runs_are_identical {
             writeln!(

@@ -22,8 +22,6 @@ pub(super) fn compare(args: &CompareArgs, other: &Path, invocation: &Invocation)
     };
     let runs = [run(files[0], &stems[0])?, run(files[1], &stems[1])?];
     let tolerance = MetricTolerance::default();
-    let time_ms = args.tolerance.map_or(tolerance.time_ms, |time| time.as_secs_f64() * 1e3);
-    let tolerance = MetricTolerance { time_ms, ..tolerance };
     let comparison = comparison(&runs, tolerance);
     check_stdout(
         comparison.write(&mut TextStdout::default(), runs.each_ref().map(|run| &*run.name)),

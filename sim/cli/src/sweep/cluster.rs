@@ -2,7 +2,6 @@
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use squall_sweep::SweepScenario;
 use squall_sweep::cluster::{self, ClusterOptions, IMAGE_TABLE, ImageTable};
@@ -31,9 +30,6 @@ pub(crate) struct ClusterArgs {
         requires = "context"
     )]
     worker_image: String,
-    /// Stop if no pod is running for this real time
-    #[arg(long, value_name = "LIMIT", default_value = "5m", requires = "context", value_parser = crate::options::duration)]
-    worker_timeout: Duration,
     /// Runs as a worker, with the image table in this file.
     #[arg(long, hide = true, conflicts_with = "context")]
     pub(super) serve: Option<PathBuf>,
@@ -67,7 +63,6 @@ pub(super) fn options(
         image: args.cluster.worker_image.clone(),
         jobs: args.jobs.unwrap_or(NonZeroUsize::MIN),
         limits: args.limits(),
-        timeout: args.cluster.worker_timeout,
         worker_args,
         frontend: context.frontend(),
     })

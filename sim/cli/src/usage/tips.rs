@@ -1,4 +1,4 @@
-//! Tips for the options and commands of Compose, kubectl and k6.
+//! Tips for the options and commands of Compose, kubectl, k6 and earlier versions.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -32,7 +32,7 @@ const COMMANDS: [(&str, &str); 9] = [
 ];
 
 /// Unknown options, separated by spaces, and their tip.
-const OPTIONS: [(&str, &str); 14] = [
+const OPTIONS: [(&str, &str); 16] = [
     (
         "-f --file --profile",
         "pass the file as an argument; a scenario selects several with `system: {compose: [A, B], profiles: [NAME]}`",
@@ -65,6 +65,11 @@ const OPTIONS: [(&str, &str); 14] = [
     ("--docker --kubernetes --k8s --platform", "use `--on docker` or `--on kubernetes`"),
     ("--debug --log-level --follow", "use `squall run FILE --verbose --logs`"),
     ("--runs --repeat --count", "use `squall sweep FILE --seeds 0..100`"),
+    ("--tolerance", "it was removed; set `tolerance: {absolute: 500ms}` in the scenario"),
+    (
+        "--worker-timeout",
+        "it was removed; a sweep waits 5 min for a pod, and the same command resumes it",
+    ),
 ];
 
 /// Replaces clap's suggestions, which are based on spelling, if there is a better one.

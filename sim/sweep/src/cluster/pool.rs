@@ -24,6 +24,9 @@ use crate::{ChildRunResult, RunEvent, RunPool, SweepRun};
 /// Maximum interval between checks of the kubectl processes.
 const TICK: Duration = Duration::from_millis(100);
 
+/// Maximum real time without a worker.
+const WORKER_TIMEOUT: Duration = Duration::from_mins(5);
+
 /// Maximum number of concurrent uploads, so that the first workers start early on a slow link.
 const UPLOADS_MAX: usize = 4;
 
@@ -48,8 +51,7 @@ pub struct ClusterPool {
     /// The fingerprints of the first worker that became ready.
     fingerprints: Option<Vec<Fingerprint>>,
     workers: usize,
-    /// The maximum time without a worker, and the last time that there was one.
-    timeout: Duration,
+    /// The last time that there was a worker.
     last_connected: Instant,
     /// The most recent reason for a missing worker.
     problem: Option<String>,
@@ -82,7 +84,6 @@ impl ClusterPool {
             expected,
             fingerprints: None,
             workers: options.workers.into(),
-            timeout: options.timeout,
             last_connected: Instant::now(),
             problem: None,
             warned: BTreeSet::new(),
@@ -272,12 +273,12 @@ impl ClusterPool {
         };
         if self.pods.values().any(is_connected) {
             self.last_connected = Instant::now();
-        } else if self.last_connected.elapsed() > self.timeout {
+        } else if self.last_connected.elapsed() > WORKER_TIMEOUT {
             let kubectl = &self.job.kubectl;
             let events = format!("see `kubectl --context {} get events`", kubectl.context);
             let (seconds, problem) =
-                (self.timeout.as_secs(), self.problem.take().unwrap_or(events));
-            return Err(format!("no worker for {seconds} s (`--worker-timeout`): {problem}"));
+                (WORKER_TIMEOUT.as_secs(), self.problem.take().unwrap_or(events));
+            return Err(format!("no worker for {seconds} s: {problem}"));
         }
         Ok(())
     }
