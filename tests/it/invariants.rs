@@ -49,6 +49,7 @@ fn all() -> Vec<(String, String, Value)> {
 fn parameter((key, schema): (&String, &Value)) -> String {
     match &schema["default"] {
         Value::Null => format!("`{key}`"),
+        Value::String(default) if default.is_empty() => format!("`{key}`"),
         Value::String(default) => format!("`{key}: {default}`"),
         default => format!("`{key}: {default}`"),
     }

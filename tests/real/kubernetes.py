@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures control plane latencies on a real cluster, to compare with the defaults in `docs/src/keys.md`.
+"""Measures control plane latencies on a real cluster, to compare with the defaults of `ClusterParameters`.
 
     tests/real/kubernetes.py               on kubectl's current context, in a temporary namespace
     ROUNDS=3 IMAGE=busybox tests/real/kubernetes.py

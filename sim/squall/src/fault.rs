@@ -146,9 +146,7 @@ pub fn reset(links: Links) -> Fault {
 /// Panics if `text` is not one valid step.
 #[track_caller]
 pub fn step(text: &str) -> Fault {
-    let keys = parse("", text)
-        .map(|node| ["load", "stop_load", "resume_load"].map(|it| node.get(it).is_some()));
-    if keys.is_ok_and(|keys| keys.contains(&true)) {
+    if parse("", text).is_ok_and(|node| node.get("load").is_some()) {
         return Fault { load: Some(text.to_owned()), ..fault(StepAction::Load(Vec::new())) };
     }
     let scenario = Test::new("").scenario;

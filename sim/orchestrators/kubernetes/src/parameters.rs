@@ -1,10 +1,10 @@
 //! Cluster size and control plane delays.
 //!
-//! Every delay is a scenario parameter (`system: {cluster: {…}}`). Delays that model work (watches,
-//! scheduling, sandboxes, container starts, proxy rules, boot) get seeded random jitter. Controller
-//! timers (`node_grace`, `eviction`, probe periods) do not. Delays that Kubernetes hard-codes
-//! (container backoff, the grace period of a forced deletion, kubectl's eviction retry) are
-//! constants next to the code that uses them.
+//! A scenario sets some of them in `system.cluster`. Delays that model work (watches, scheduling,
+//! sandboxes, container starts, proxy rules, boot) get seeded random jitter. Controller timers
+//! (`node_grace`, `eviction`, probe periods) do not. Delays that Kubernetes hard-codes (container
+//! backoff, the grace period of a forced deletion, kubectl's eviction retry) are constants next to
+//! the code that uses them.
 
 use std::time::Duration;
 

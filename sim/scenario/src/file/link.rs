@@ -48,13 +48,6 @@ pub(super) struct RawLink {
     /// Packet loss: a percentage, or a mapping for correlated or bursty loss. Default in `network`:
     /// 0%.
     loss: Option<Either<Share, RawLoss>>,
-    /// Percentage of packets that are duplicated. Default in `network`: 0%.
-    duplicate: Option<Either<Share, RawProbability>>,
-    /// Percentage of packets that are corrupted, and so dropped by the receiver. Default in
-    /// `network`: 0%.
-    corrupt: Option<Either<Share, RawProbability>>,
-    /// Percentage of packets that are reordered. Default in `network`: 0%.
-    reorder: Option<Either<Share, RawReorder>>,
     /// Bandwidth limit, such as `10mbit`. Default in `network`: unlimited.
     rate: Option<Either<Bandwidth, RawRate>>,
     /// Maximum IP packet size, in bytes. Default in `network`: 1500.
@@ -65,7 +58,6 @@ impl RawLink {
     /// Returns `base` with the specified properties overridden.
     pub(super) fn apply_to(self, base: Link) -> Result<Link, InvalidValue> {
         Ok(Link {
-            is_cut: base.is_cut,
             latency: self.latency.map_or(base.latency, |time| time.0),
             jitter: self.jitter.map_or(base.jitter, |time| time.0),
             distribution: self.distribution.unwrap_or(base.distribution),
@@ -74,11 +66,9 @@ impl RawLink {
                 Some(loss) => long::<_, _, RawLoss>(loss).try_into()?,
                 None => base.loss,
             },
-            duplicate: self.duplicate.map_or(base.duplicate, long),
-            corrupt: self.corrupt.map_or(base.corrupt, long),
-            reorder: self.reorder.map_or(base.reorder, long),
             rate: self.rate.map(long).or(base.rate),
             mtu: self.mtu.map_or(base.mtu, |mtu| mtu.0 as u16),
+            ..base
         })
     }
 
@@ -91,9 +81,6 @@ impl RawLink {
             distribution: non_default(base.distribution, link.distribution, |is| is),
             correlation: non_default(correlation.0, correlation.1, Share),
             loss: non_default(base.loss, link.loss, to_long_form),
-            duplicate: non_default(base.duplicate, link.duplicate, to_long_form),
-            corrupt: non_default(base.corrupt, link.corrupt, to_long_form),
-            reorder: non_default(base.reorder, link.reorder, to_long_form),
             rate: link.rate.filter(|_| link.rate != base.rate).map(to_long_form),
             mtu: non_default(base.mtu, link.mtu, |mtu| BoundedInteger(mtu.into())),
         }
@@ -148,19 +135,13 @@ impl From<LinkDelay> for RawLatency {
 }
 
 /// The probability that a packet is affected.
-#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Deserialize, Serialize, JsonSchema)]
 pub(super) struct RawProbability {
     /// Percentage of packets that are affected.
     percent: Share,
     /// Correlation with the outcome for the previous packet. Default: 0%.
     #[serde(default, skip_serializing_if = "is_default")]
     correlation: Share,
-}
-
-impl From<Share> for RawProbability {
-    fn from(percent: Share) -> Self {
-        Self { percent, correlation: Share::default() }
-    }
 }
 
 impl From<RawProbability> for PacketProbability {
@@ -253,7 +234,7 @@ impl From<PacketLoss> for RawLoss {
 }
 
 /// Packet reordering: some packets skip the link's delay and overtake earlier ones.
-#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Deserialize, Serialize, JsonSchema)]
 pub(super) struct RawReorder {
     /// Percentage of packets that are reordered.
     percent: Share,
@@ -263,12 +244,6 @@ pub(super) struct RawReorder {
     /// Reorder at most one in N packets. Default: no limit.
     #[serde(default, skip_serializing_if = "is_default")]
     gap: u32,
-}
-
-impl From<Share> for RawReorder {
-    fn from(percent: Share) -> Self {
-        Self { percent, correlation: Share::default(), gap: 0 }
-    }
 }
 
 impl From<RawReorder> for PacketReorder {

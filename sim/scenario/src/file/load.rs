@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use squall_yaml::{Either, FileProblems, InvalidValue, OrderedMap, scalar, suggestion};
 
 use super::client::{RequestPace, ScenarioClient, closed_loop};
-use super::values::{RawNames, all};
 use super::{Located, Scenario, ScenarioPhase, StepAction};
 use crate::units::{self, text};
 
@@ -146,29 +145,15 @@ pub(super) fn from_raw(
     problems: &mut FileProblems,
 ) -> Vec<(String, LoadChange)> {
     match loads {
-        Either::Left(load) => for_clients(None, load, clients, problems),
+        Either::Left(load) => {
+            clients.iter().map(|client| (client.name.value.clone(), load)).collect()
+        }
         Either::Right(OrderedMap(each)) => {
             let each = each.into_iter();
             each.filter_map(|(name, load)| Some((resolve_client(name, clients, problems)?, load)))
                 .collect()
         }
     }
-}
-
-/// Applies the same load change to the named clients, or to all clients.
-pub(super) fn for_clients(
-    names: Option<RawNames>,
-    load: LoadChange,
-    clients: &[ScenarioClient],
-    problems: &mut FileProblems,
-) -> Vec<(String, LoadChange)> {
-    let names = all(names);
-    if names.is_empty() || matches!(&names[..], [one] if one.value == "all") {
-        let clients = clients.iter().map(|client| client.name.value.clone());
-        return clients.map(|name| (name, load)).collect();
-    }
-    let names = names.into_iter();
-    names.filter_map(|name| Some((resolve_client(name, clients, problems)?, load))).collect()
 }
 
 fn resolve_client(

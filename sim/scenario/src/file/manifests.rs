@@ -68,7 +68,7 @@ pub struct PortForward {
 
 impl SystemManifests {
     /// Returns the paths in `compose` or `kubernetes`.
-    pub(crate) fn paths(&self) -> &[Located<String>] {
+    pub fn paths(&self) -> &[Located<String>] {
         match self {
             Self::Compose(paths) => paths,
             Self::Kubernetes(kubernetes) => &kubernetes.paths,
@@ -199,16 +199,6 @@ macro_rules! cluster {
 }
 
 cluster! {
-    /// Delay until a controller, kubelet or proxy sees a change to an object. Default: 20ms.
-    watch,
-    /// Time to assign a pending pod to a node. Default: 30ms.
-    scheduling,
-    /// Time to set up the network of a scheduled pod. Default: 500ms.
-    sandbox,
-    /// Time the kubelet takes to start a container's process. Default: 500ms.
-    container_start,
-    /// Interval at which a kubelet polls its containers to detect starts and exits. Default: 1s.
-    relist,
     /// Delay between the exit of a pod's last process and the removal of the pod. Default: 1s.
     cleanup,
     /// Period over which EndpointSlice changes are batched before they are written. Default: 0.

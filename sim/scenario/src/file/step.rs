@@ -289,10 +289,6 @@ pub(super) enum RawAction {
     Stall(Time),
     /// Change the clients' load. Takes the same values as a phase's `load`.
     Load(RawLoad),
-    /// Stop the named clients from sending requests. Default: `all`.
-    StopLoad(Option<RawNames>),
-    /// Return the named clients to their declared rate or think time. Default: `all`.
-    ResumeLoad(Option<RawNames>),
 }
 
 /// Converts a deserialized step, and reports semantic errors with its line. `set_image` yields one
@@ -391,12 +387,6 @@ impl RawAction {
             Self::Truncate(raw) => damage::truncate(raw),
             Self::Stall(time) => StepAction::on_hosts(Fault::Stall(time.0), Vec::new()),
             Self::Load(loads) => StepAction::Load(load::from_raw(loads, clients, problems)),
-            Self::StopLoad(names) => {
-                StepAction::Load(load::for_clients(names, LoadChange::Off, clients, problems))
-            }
-            Self::ResumeLoad(names) => {
-                StepAction::Load(load::for_clients(names, LoadChange::On, clients, problems))
-            }
         }])
     }
 

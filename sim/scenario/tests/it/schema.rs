@@ -64,7 +64,7 @@ phases:
       - {at: 13s, isolate: backend1, for: 1s}
       - {at: 14s, power_off: [backend2], for: 2s}
       - {at: 15s, load: 100/s}
-      - {at: 16s, stop_load: script}
+      - {at: 16s, load: {script: off}}
       - {at: 17s, scale: {backend1: 3}}
       - {at: 20s, start: postgres-slave2}
 invariants:
@@ -398,13 +398,13 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
         (
             kubernetes(
                 "k8s",
-                "cluster: {nodes: 0, dns_ttl: 500ms, dns_cache: maybe, wach: 1s, sandbox: 1}",
+                "cluster: {nodes: 0, dns_ttl: 500ms, dns_cache: maybe, evicton: 1s, cleanup: 1}",
             ),
             &[
-                "2: system.cluster.wach: unknown key / did you mean `watch`?",
+                "2: system.cluster.evicton: unknown key / did you mean `eviction`?",
                 "2: system.cluster.nodes: 0 is out of range / write a whole number from 1 to 1000",
                 "2: system.cluster.dns_cache: expected `true` or `false`, found \"maybe\"",
-                "2: system.cluster.sandbox: `1` is not a duration: the unit is missing / write a number with its unit, as in 200us, 500ms, 1.5s, 2m or 1m30s",
+                "2: system.cluster.cleanup: `1` is not a duration: the unit is missing / write a number with its unit, as in 200us, 500ms, 1.5s, 2m or 1m30s",
             ],
         ),
         (kubernetes("k8s", "cluster: {nodes: []}"), &["2: the cluster has no nodes"]),
@@ -592,7 +592,7 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             ],
         ),
         (
-            phase("steps: [{stop_load: other}]"),
+            phase("steps: [{load: {other: off}}]"),
             &["9: unknown client `other` / expected one of: load"],
         ),
         (
@@ -891,7 +891,8 @@ fn kubernetes_cluster_settings_parse() {
     let text = kubernetes(
         "[k8s/base, k8s/fixed]",
         "namespace: highload-dns, forward: {8081: svc/nginx:80, 8404: 'deploy/haproxy:8404'}, \
-         cluster: {nodes: 2, dns_ttl: 30s, dns_cache: false, watch: 0, proxy_sync: 1s}, \
+         cluster: {nodes: 2, dns_ttl: 30s, dns_cache: false, proxy_sync: 1s, cleanup: 0, \
+         endpoints_batch: 2s, node_grace: 50s, node_boot: 1m, node_cores: 4, node_memory_gib: 8}, \
          scale: {backend: 3}, exclude: [haproxy]",
     );
     let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
@@ -910,8 +911,13 @@ fn kubernetes_cluster_settings_parse() {
             nodes: vec!["server-0".to_owned(), "agent-0".to_owned()],
             dns_ttl_s: 30,
             dns_cache: false,
-            watch: Duration::ZERO,
             proxy_sync: Duration::from_secs(1),
+            cleanup: Duration::ZERO,
+            endpoints_batch: Duration::from_secs(2),
+            node_grace: Duration::from_secs(50),
+            node_boot: Duration::from_secs(60),
+            node_cores: 4,
+            node_memory_gib: 8,
             ..ClusterParameters::default()
         }
     );

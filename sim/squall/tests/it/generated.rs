@@ -104,14 +104,14 @@ fn step_changes_the_load_and_runs_a_command() {
     test.client("load", "http://store/").rate(10);
     test.phase("on", secs(2)).requests("> 0");
     test.phase("off", secs(2)).requests("0");
-    test.fault(step("stop_load: load").at(secs(2)));
+    test.fault(step("load: {load: off}").at(secs(2)));
     test.fault(step("exec: {target: store, command: [curl, -f, -X, POST, 'http://localhost/5']}"));
     let stored = test.workload("reader", async |host: Host| {
         tokio::time::sleep(secs(3)).await;
         Client::new(&host.net).get("http://store/").send().await.unwrap().text().await.unwrap()
     });
     test.check("the command ran", move |run| assert_eq!(run.output(&stored), "[5]")).run();
-    let text = test.fault(step("stop_load: laod")).try_run().unwrap_err().to_string();
+    let text = test.fault(step("load: {laod: off}")).try_run().unwrap_err().to_string();
     assert!(text.contains("generated.rs:") && text.contains("laod"), "{text}");
 }
 

@@ -39,6 +39,26 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
         "services-recover",
         "it was removed; write `recovery: false` or `recovery: {within: 5m}` at the top level",
     ),
+    (
+        "network links",
+        "duplicate corrupt reorder",
+        "it is now only a step, which lasts until it is healed: `steps: [{duplicate: {percent: 1%, target: SERVICE}}]`",
+    ),
+    (
+        "system.cluster",
+        "scheduling sandbox container_start",
+        "it was removed; write `startup: {WORKLOAD: 3s}` under `system` for pods that start slowly",
+    ),
+    (
+        "system.cluster",
+        "watch relist",
+        "it was removed; `proxy_sync` sets how long a change of a pod takes to affect its Service",
+    ),
+    (
+        "phases.steps",
+        "stop_load resume_load",
+        "it was removed; write `load: off` or `load: on`, or for one client `load: {CLIENT: off}`",
+    ),
     (".", "stages scenarios", "write `phases: [{phase: NAME, for: 30s, load: 50/s}]`"),
     (
         ". clients",

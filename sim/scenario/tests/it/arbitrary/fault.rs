@@ -56,17 +56,13 @@ pub(super) fn host_fault() -> impl Strategy<Value = HostFault> {
 pub(super) fn network_link() -> impl Strategy<Value = Link> {
     let shape = select(DISTRIBUTIONS.to_vec());
     let delay = (millis(0..100), millis(0..3), shape, fraction());
-    let disorder = (loss(), chance(), chance(), reorder());
-    (delay, disorder, option::of(rate()), 68..9_000_u16).prop_map(
-        |((latency, jitter, distribution, correlation), disorder, rate, mtu)| Link {
+    (delay, loss(), option::of(rate()), 68..9_000_u16).prop_map(
+        |((latency, jitter, distribution, correlation), loss, rate, mtu)| Link {
             latency,
             jitter,
             distribution,
             jitter_correlation: correlation,
-            loss: disorder.0,
-            duplicate: disorder.1,
-            corrupt: disorder.2,
-            reorder: disorder.3,
+            loss,
             rate,
             mtu,
             ..network()

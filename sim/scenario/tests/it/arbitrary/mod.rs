@@ -245,10 +245,10 @@ fn manifests() -> impl Strategy<Value = SystemManifests> {
     ];
     let delays = (millis(0..9_000), millis(0..9_000), 0..9_u32, any::<bool>());
     let parameters =
-        (nodes, delays).prop_map(|(nodes, (watch, eviction, dns_ttl_s, dns_cache))| {
+        (nodes, delays).prop_map(|(nodes, (proxy_sync, eviction, dns_ttl_s, dns_cache))| {
             ClusterParameters {
                 nodes,
-                watch,
+                proxy_sync,
                 eviction,
                 dns_ttl_s,
                 dns_cache,
