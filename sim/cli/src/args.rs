@@ -165,8 +165,13 @@ impl CliCommand {
             {
                 PullMode::MissingOnly
             }
-            Self::Why(why) if why.run.expected.is_some() => PullMode::MissingOnly,
-            Self::Inspect(args) if args.run.expected.is_some() => PullMode::MissingOnly,
+            Self::Why(WhyArgs { run, .. })
+            | Self::Inspect(InspectArgs { run, .. })
+            | Self::Shrink(ShrinkArgs { run, .. })
+                if run.expected.is_some() =>
+            {
+                PullMode::MissingOnly
+            }
             _ => PullMode::Enabled,
         }
     }
@@ -308,18 +313,23 @@ pub(crate) struct RunArgs {
     pub(crate) reports: ReportOutputs,
 }
 
-const SHRINK_EXIT_STATUS: &str = "\
+const SHRINK_EXAMPLES: &str = "\
+Examples:
+  squall shrink FILE --explore --seed 7   shrink the faults that this seed generates
+  squall shrink run.json                  shrink a run that was saved with --record
+  squall shrink sweep.jsonl --seed 17     shrink one run of a sweep
+
 Exit status:
   0 the run passed   1 a failure was shrunk   2 the run was inconclusive or did not end in time,
   or the command was interrupted
   254 invalid arguments, input or output path   255 simulator error, or the result does not replay";
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = SHRINK_EXIT_STATUS)]
+#[command(after_help = SHRINK_EXAMPLES, mut_arg("file", |arg| arg.help("What `squall run` accepts, a record from `squall run --record`, or results from `squall sweep --output`")))]
 pub(crate) struct ShrinkArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
-    /// The output file [default: NAME-shrunk.yaml next to FILE]
+    /// The output file [default: NAME-shrunk.yaml next to the scenario]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     /// Maximum number of candidate scenarios to run

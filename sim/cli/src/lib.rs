@@ -91,10 +91,11 @@ use squall_testbed::images;
 use squall_view::ProjectView;
 use squall_view::output::{mark_as_complete_output, mark_as_output};
 
-use crate::args::{CliCommand, RunArgs};
+use crate::args::{CliCommand, RunArgs, ShrinkArgs};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout};
 use crate::usage::parse;
+use crate::why::WhyArgs;
 
 /// The version number, with the commit if the build had one.
 const VERSION: &str = env!("SQUALL_VERSION");
@@ -152,8 +153,10 @@ impl Cli {
         if let CliCommand::Replay(replay) = args.command {
             args.command = CliCommand::Run(replay::run_args(replay, &mut args.permissions)?);
         }
-        if let CliCommand::Why(why) = &mut args.command {
-            replay::resolve_record(&mut why.run, &mut args.permissions)?;
+        if let CliCommand::Why(WhyArgs { run, .. }) | CliCommand::Shrink(ShrinkArgs { run, .. }) =
+            &mut args.command
+        {
+            replay::resolve_record(run, &mut args.permissions)?;
         }
         if let CliCommand::Inspect(inspect) = &mut args.command {
             let file = &inspect.run.file.path;

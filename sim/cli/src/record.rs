@@ -55,7 +55,8 @@ pub(crate) fn reject_as_scenario(file: &Path) -> Result<(), Diagnostic> {
         return Ok(());
     }
     let origin = Origin::new(file.display().to_string(), 0);
-    let help = "use `squall replay RECORD`, `squall why RECORD` or `squall report RECORD`";
+    let help =
+        "use `squall replay RECORD`; `why`, `shrink`, `inspect` and `report` also accept a record";
     Err(Diagnostic::at(origin, "this is a recorded run, not a scenario").help(help))
 }
 

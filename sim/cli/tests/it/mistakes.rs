@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{NGINX, assert_contains, combined, directory, squall, unwrapped, write};
+use crate::common::{NGINX, assert_contains, combined, directory, read, squall, unwrapped, write};
 
 /// The parts of a valid scenario, and the text before each.
 const PARTS: [(&str, &str, &str); 7] = [
@@ -149,12 +149,19 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
         assert!(output.contains("\nreproduced: failed"), "{output}");
     }
     assert_eq!(run(&project, "why run.json").0, 0);
+    for record in ["run.json", "sweep.jsonl --seed 1"] {
+        let (status, output) = run(&project, &format!("shrink {record} --max-runs 0"));
+        assert_eq!(status, 1, "{output}");
+        let header = format!("squall shrink {options} --seed 1");
+        assert_contains(&read(&project, "s-shrunk.yaml"), &[&header]);
+    }
     write(&project, "nginx.conf", &NGINX.replace("hello", "changed"));
     for line in ["why run.json", "why run.json --causality"] {
         let (status, output) = run(&project, line);
         assert_eq!(status, 3, "{output}");
         assert!(output.contains("not reproduced: ") && output.contains("nginx.conf"), "{output}");
     }
+    assert_contains(&run(&project, "shrink run.json --max-runs 0").1, &["warning: ", "nginx.conf"]);
 }
 
 #[test]
