@@ -9,7 +9,7 @@ use squall_discovery::{ExampleDocument, Examples};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_learn::ApiDocument;
 use squall_learn::source::{SourceRequest, parse_curl, parse_har};
-use squall_record::{RequestOption, Selection};
+use squall_record::{RequestOption, Selection, shell_quote};
 use squall_scenario::file::Located;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, Secrets};
 
@@ -55,13 +55,8 @@ impl ProjectExamples {
         selection: &Selection,
         programs: &ProgramRegistry,
     ) -> Result<Self, Diagnostics> {
-        if !selection.requests.is_empty() && (selection.test.is_some() || !scenario.is_generated())
-        {
-            let error =
-                Diagnostic::new("`--request` cannot be used with `--test` or a scenario file");
-            let help = "name the Compose file or the manifests, and pass tests as \
-                        `--request 'SERVICE: COMMAND'`";
-            return Err(error.help(help).into());
+        if !selection.requests.is_empty() {
+            check_is_default_scenario(scenario, selection)?;
         }
         let (mut read, system) = (Self::default(), scenario.clone());
         let directory = directory(Path::new(&*system.file));
@@ -147,4 +142,24 @@ fn read_file(path: &Path, source: &FileSource) -> Result<String, String> {
     });
     let text = String::from_utf8(bytes.map_err(|error| error.to_string())?);
     Ok(text.map_err(|_| "the file is not UTF-8 text")?.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// Fails if the examples would have no effect, because the scenario has another workload.
+fn check_is_default_scenario(scenario: &Scenario, selection: &Selection) -> Result<(), Diagnostic> {
+    if selection.test.is_some() {
+        let help = "to derive writes from the tests, pass them as `--request 'SERVICE: COMMAND'`";
+        return Err(Diagnostic::new("`--request` cannot be used with `--test`").help(help));
+    }
+    if scenario.is_generated() {
+        return Ok(());
+    }
+    let file = &scenario.file;
+    let manifests = scenario.system.manifests.paths().first().map_or("", |path| &path.value);
+    let manifests = Path::new(&**file).with_file_name(manifests);
+    let manifests = shell_quote(&manifests.display().to_string());
+    let message = format!("`--request` generates a scenario, so it cannot be used with {file}");
+    Err(Diagnostic::new(message).help(format!(
+        "use `squall run {manifests} --request …`, or print the generated clients with \
+         `squall init {manifests} --request … --output -` and copy them into your scenario"
+    )))
 }
