@@ -50,7 +50,7 @@ and 1 if a run differs or has no result.";
 /// hangs, aborts or runs out of memory is reported like any other result. Results are ordered by
 /// seed and then by scenario, regardless of the number of jobs.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES, mut_args(add_conflicts), mut_arg("variant", |arg| arg.help("Run this variant of each scenario; in directories, skip scenarios that lack it")))]
+#[command(after_help = EXAMPLES, mut_args(add_conflicts), mut_args(add_heading), mut_arg("variant", |arg| arg.help("Run this variant of each scenario; in directories, skip scenarios that lack it")))]
 pub(crate) struct SweepArgs {
     /// Scenario files, or directories of them. A directory without any selects its Compose file or
     /// Kubernetes manifests, and `-` reads manifests from stdin
@@ -60,8 +60,15 @@ pub(crate) struct SweepArgs {
     /// `--table` each scenario's `seed`, or 1]
     #[arg(long, value_name = "A..B", allow_hyphen_values = true)]
     pub(crate) seeds: Option<SeedRange>,
-    #[command(flatten)]
-    pub(crate) selection: Selection,
+    /// Start no new runs after this real time, such as 90s or 10m
+    #[arg(long, value_name = "LIMIT", value_parser = duration)]
+    pub(crate) max_time: Option<Duration>,
+    /// Stop at the first failure or simulator error
+    #[arg(long)]
+    pub(crate) until_failure: bool,
+    /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first
+    #[arg(long)]
+    pub(crate) shrink: bool,
     /// Find the distinct calls in a run without faults, and make each fail: lose its request or
     /// response, or kill its callee or caller; kill or power off before and after a storage syscall
     #[arg(long, value_name = "CALLS", value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "all", conflicts_with_all = ["explore", "call_fault", "seeds", "shard", "context"])]
@@ -69,51 +76,44 @@ pub(crate) struct SweepArgs {
     /// With `--each-call`, list all calls even if there are many
     #[arg(short, long, requires = "each_call")]
     pub(crate) verbose: bool,
-    /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first
-    #[arg(long)]
-    pub(crate) shrink: bool,
     /// Number of parallel runs [default: the number of cores, or 1 per worker with `--cluster`]
     #[arg(long, value_name = "N")]
     pub(crate) jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) selection: Selection,
+    /// Write an HTML report of the failures, including some of the failed runs
+    #[arg(long, help_heading = "Results", value_name = "FILE")]
+    pub(crate) html: Option<PathBuf>,
+    /// Write JUnit XML for CI, with one test case per scenario and per property
+    #[arg(long, help_heading = "Results", value_name = "FILE")]
+    pub(crate) junit: Option<PathBuf>,
+    /// Output format
+    #[arg(long, help_heading = "Results", value_enum, default_value_t = Format::Text)]
+    pub(crate) format: Format,
+    /// Write the results to this file as JSON Lines, for `--merge`
+    #[arg(long, help_heading = "Results", value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+    /// Show a metric's distribution over the runs. Accepts `INVARIANT.METRIC`,
+    /// `longest_outage_ms.PHASE`, or either half of such a name. JSON output includes all metrics
+    #[arg(long, help_heading = "Results", value_name = "NAME")]
+    pub(crate) metric: Vec<String>,
+    /// Real time after which a run is killed and reported as hung
+    #[arg(long, help_heading = "Each run", value_name = "LIMIT", default_value = "120s", value_parser = duration)]
+    pub(crate) run_timeout: Duration,
+    /// Memory limit per run, in MiB
+    #[arg(long, help_heading = "Each run", value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
+    pub(crate) memory_limit: u64,
+    /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
+    /// `0%`, the default with `--each-call`, repeats none
+    #[arg(long, help_heading = "Each run", value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
+    pub(crate) replay_sample: f64,
     /// Run only shard I (0-based) of N; `auto/N` reads I from JOB_COMPLETION_INDEX
-    #[arg(long, value_name = "I/N", default_value = "0/1", value_parser = shard)]
+    #[arg(long, help_heading = "Shards", value_name = "I/N", default_value = "0/1", value_parser = shard)]
     pub(crate) shard: SweepShard,
     /// Merge shard results instead of running scenarios. Each FILE was written with `--output`, or
     /// is `-` for stdin. Accepts only `--metric` and `--format`
-    #[arg(long)]
+    #[arg(long, help_heading = "Shards")]
     pub(crate) merge: bool,
-    /// Start no new runs after this real time, such as 90s or 10m
-    #[arg(long, value_name = "LIMIT", value_parser = duration)]
-    pub(crate) max_time: Option<Duration>,
-    /// Stop at the first failure or simulator error
-    #[arg(long)]
-    pub(crate) until_failure: bool,
-    /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
-    /// `0%`, the default with `--each-call`, repeats none
-    #[arg(long, value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
-    pub(crate) replay_sample: f64,
-    /// Show a metric's distribution over the runs. Accepts `INVARIANT.METRIC`,
-    /// `longest_outage_ms.PHASE`, or either half of such a name. JSON output includes all metrics
-    #[arg(long, value_name = "NAME")]
-    pub(crate) metric: Vec<String>,
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Text)]
-    pub(crate) format: Format,
-    /// Write the results to this file as JSON Lines, for `--merge`
-    #[arg(long, value_name = "FILE")]
-    pub(crate) output: Option<PathBuf>,
-    /// Write an HTML report of the failures, including some of the failed runs
-    #[arg(long, value_name = "FILE")]
-    pub(crate) html: Option<PathBuf>,
-    /// Write JUnit XML for CI, with one test case per scenario and per property
-    #[arg(long, value_name = "FILE")]
-    pub(crate) junit: Option<PathBuf>,
-    /// Real time after which a run is killed and reported as hung
-    #[arg(long, value_name = "LIMIT", default_value = "120s", value_parser = duration)]
-    pub(crate) run_timeout: Duration,
-    /// Memory limit per run, in MiB
-    #[arg(long, value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
-    pub(crate) memory_limit: u64,
     /// Print a table with one row per variant, or per scenario if it has no variants. With several
     /// seeds, a cell shows min..max. For one file and one seed, `text` also shows each run's checks
     #[arg(long, help_heading = "Table", value_name = "FORMAT", value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "text")]
@@ -182,6 +182,15 @@ fn add_conflicts(arg: clap::Arg) -> clap::Arg {
             arg.conflicts_with_all(["merge", "update"])
         }
         _ => arg.conflicts_with_all(["merge", "update"]).conflicts_with_all(TABLE),
+    }
+}
+
+/// Moves the less common options of [`Selection`] below the common ones.
+fn add_heading(arg: clap::Arg) -> clap::Arg {
+    match arg.get_id().as_str() {
+        "explore" | "variant" => arg.display_order(0),
+        _ if is_selection(&arg) => arg.help_heading("System and workload"),
+        _ => arg,
     }
 }
 
