@@ -72,3 +72,19 @@ impl PermissionArgs {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use crate::args::CliArgs;
+
+    #[test]
+    fn writes_need_a_permission_that_a_replay_repeats() {
+        for grants in [&[][..], &["--allow-writes"]] {
+            let args = CliArgs::parse_from([&["squall", "schema"], grants].concat()).permissions;
+            assert_eq!(args.invocation().grants, grants);
+            assert_eq!(args.into_permissions().unwrap().allows_writes, !grants.is_empty());
+        }
+    }
+}

@@ -197,6 +197,17 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
 
+#[test]
+#[needs(GUESTS, BUSYBOX)]
+fn image_is_unpacked_again_only_after_clean() {
+    let directory = project("clean");
+    let unpacks = || run(&directory, "", "run scenario.yaml").1.contains("unpacking");
+    assert!(unpacks());
+    assert!(!unpacks());
+    assert!(squall(&directory, "", "clean --images").status.success());
+    assert!(unpacks());
+}
+
 /// A Deployment with an init container, ConfigMap and Secret volumes, and an exec probe.
 const MANIFEST: &str = "apiVersion: v1
 kind: ConfigMap

@@ -196,6 +196,16 @@ fn sweep_failure_includes_replay_command() {
 }
 
 #[test]
+fn distribution_of_a_metric_is_printed_only_on_request() {
+    let directory = directory("metric");
+    let sweep = |options| {
+        out(&expect_status(&directory, &format!("sweep fast.yaml --seeds 0..2 {options}"), 0))
+    };
+    assert!(!sweep("").contains("longest_outage_ms"));
+    assert_contains(&sweep("--metric longest_outage_ms"), &["longest_outage_ms.all"]);
+}
+
+#[test]
 fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
     let directory = directory("shards");
     let whole = ["sweep", "fast.yaml", "lossy.yaml", "--seeds", "0..5", "--output"];
