@@ -12,8 +12,31 @@ const PAGE: &str = "docs/src/limits.md";
 const HEAD: &str = "\
 # Limitations
 
-A simulation simplifies the real system. A passing run does not verify the behaviours listed here. This page is
-generated from the crates' documentation and the accepted differences from Docker.
+A simulation simplifies the real system. A passing run does not verify the behaviours listed here.
+
+## The ten most common limits
+
+1. **Squall needs Linux.** Running images needs root or [unprivileged user namespaces](guests.md#requirements), and building them needs a
+   container engine.
+2. **There is no internet access.** [Replace each third-party API](external.md) with a container. A service cannot install packages when
+   it starts.
+3. **The built-in clients use only HTTP/1.1.** For gRPC, WebSockets or a queue, run [your own tests](workloads.md) or
+   [a database client](database.md).
+4. **The default scenario tests only the requests that Squall finds.** Checking writes needs [an example](lost-writes.md) or an OpenAPI
+   document, and omits updates and deletes. Migrations and first users need [a setup command](scenarios.md#setup-commands).
+5. **Experiments have one fault each.** Overlapping faults and rare timings need [a sweep](explore.md), which samples schedules and does
+   not prove a system correct.
+6. **Computation and startup times are [estimates](cpu.md).** Latencies do not predict capacity. Set `system.startup` or
+   `system.computation` if a result depends on them.
+7. **Every run starts the whole system, and uses one core.** A system with many containers or a JVM can take minutes. See
+   [Performance](speed.md#faster-sweeps).
+8. **One thread runs at a time.** A data race appears only with some seeds, and never if it needs two CPUs.
+9. **The Kubernetes control plane is [a model](control-plane.md).** Operators, custom resources and autoscaling under load are
+   [not supported](kubernetes.md#fields).
+10. **A seed replays only with the same version of Squall and the same files.** With images, [the kernel and the CPU](determinism.md) can
+    matter too.
+
+The following sections are generated from the crates' documentation and the accepted differences from Docker.
 
 The report of a run also lists settings in your files that were accepted but ignored. `squall validate FILE` prints
 the same list without a run. [Emulators](emulators.md) describes each emulator and the settings that it rejects.
