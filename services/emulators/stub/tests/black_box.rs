@@ -8,7 +8,7 @@ mod pg;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::{Method, Request};
@@ -103,7 +103,7 @@ async fn stub_creates_missing_database_only_if_container_command_creates_it() {
 
 #[tokio::test]
 async fn requests_succeed_if_no_database_is_configured_and_fail_if_it_is_unreachable() {
-    let host = Host::real();
+    let (host, log) = pg::test_host(&Default::default());
     let (api, _api) = service(&host, &[], "").await;
     let (status, body) = send_request(&host, Method::POST, api, "/").await;
     assert_eq!((status, body.get("postgres_ip")), (200, None));
@@ -112,7 +112,37 @@ async fn requests_succeed_if_no_database_is_configured_and_fail_if_it_is_unreach
     let (status, body) = send_request(&host, Method::GET, api, "/").await;
     assert_eq!(status, 500, "{body}");
     assert!(body["error"].as_str().unwrap().contains("cannot connect"), "{body}");
+    assert_eq!(log.text().matches("retrying: ").count(), 1, "{}", log.text());
     assert_eq!(send_request(&host, Method::GET, api, "/actuator/health").await.0, 200);
+}
+
+#[test]
+fn port_setting_overrides_the_environment() {
+    let loaded = squall_stub::load(&launch(&[("PORT", "81")], "{port: 82}")).unwrap();
+    assert_eq!(Vec::from_iter(loaded.info.listens.iter().map(|(at, _)| at.port())), [82]);
+}
+
+#[tokio::test]
+async fn request_uses_the_configured_database_query_count_and_duration() {
+    let host = Host::real();
+    let database = pg::start(&[]).await;
+    let url = format!("postgres://postgres:postgres@{}/postgres", database.address);
+    let settings = format!("{{database: '{url}', request: {{reads: 0, duration: 100ms}}}}");
+    let (api, _api) = service(&host, &[], &settings).await;
+    let start = Instant::now();
+    let (status, body) = send_request(&host, Method::GET, api, "/").await;
+    assert!(start.elapsed() >= Duration::from_millis(100));
+    assert_eq!((status, body.get("postgres_ip")), (200, None));
+    assert_eq!(send_request(&host, Method::POST, api, "/").await.1["postgres_ip"], "127.0.0.1");
+}
+
+#[tokio::test]
+async fn request_fails_if_no_connection_is_available_within_the_pool_timeout() {
+    let host = Host::real();
+    let url = format!("postgres://x:y@127.0.0.1:{}/z", server(&host, None));
+    let (api, _api) = service(&host, &[("DATABASE_URL", &url)], "{pool: {wait: 20ms}}").await;
+    let (_, body) = send_request(&host, Method::GET, api, "/").await;
+    assert!(body["error"].as_str().unwrap().contains("available within 20ms"), "{body}");
 }
 
 #[test]
@@ -259,6 +289,8 @@ async fn connection_to_read_only_server_stays_pooled_until_driver_discards_it() 
         ("{pool: {check: SELECT 1, check_after: 0s}}", false),
         ("{pool: {check: CREATE TABLE IF NOT EXISTS probe (n int), check_after: 0s}}", true),
         ("{pool: {max_age: 0s}}", true),
+        ("{pool: {max_idle: 0s}}", true),
+        ("{pool: {like: node-postgres}}", true),
         ("{pool: node-postgres}", true),
         ("{pool: none}", true),
     ] {

@@ -76,7 +76,15 @@ fn finding_is_fixed_only_after_enough_passing_runs() {
 fn finding_is_not_fixed_by_another_message_or_another_check() {
     let project = project("findings-stale");
     write(&project, "t.sh", &BUGGY.replace("lost", "missing"));
-    assert_contains(&statuses(&project, "0..10", 1), &["new, unseen, the check now fails as"]);
+    let changed = statuses(&project, "0..10", 1);
+    assert_contains(&changed, &["new, unseen, the check now fails as"]);
+
+    // A signature in `other_failures` is not treated as a changed message.
+    let (signature, (path, text)) = (changed.split('`').nth(1).unwrap(), &*FINDING);
+    let keys = format!("other_failures: [{signature:?}]\n  digest: ");
+    write(&project, path, &text.replace("digest: ", &keys));
+    let known = statuses(&project, "0..10", 1);
+    assert!(known.starts_with("new, ") && !known.contains("now fails as"), "{known}");
 
     write(&project, "x.yaml", &SCENARIO.replace("sh t.sh", "sh -c true"));
     assert_contains(&statuses(&project, "0..2", 0), &["unseen", "have changed"]);

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    assert_contains, combined, directory_with, err, expect_status, out, run, squall, unwrapped,
-    write,
+    add_http_program, assert_contains, combined, directory_with, err, expect_status, out, run,
+    squall, unwrapped, write,
 };
 
 fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
@@ -135,6 +135,38 @@ fn guest_gets_container_workdir_memory_and_stop_signal() {
     ] {
         assert_eq!(log.matches(printed).count(), times, "`{printed}` in\n{log}{text}");
     }
+}
+
+#[test]
+#[needs(GUESTS, ROOT)]
+fn run_settings_apply_to_the_guest() {
+    let scenario = "scenario: x
+system:
+  compose: docker-compose.yml
+  use:
+    box:
+      run:
+        command: [sh, box.sh]
+        user: 1234
+        env: {GREETING: hello}
+        cpu_per_request: 200ms
+        memory: 64MiB
+        disk: 1MiB
+        processes: 17
+clients: [{name: load, get: 'http://box/', rate: 1/s}]
+phases: [{phase: all, for: 2s, expect: {success: 100%, max_latency: 200ms..250ms}}]
+recovery: false
+";
+    let script = "echo user $(id -u), greeting $GREETING
+echo memory $(cat /sys/fs/cgroup/memory.max), processes $(cat /sys/fs/cgroup/pids.max)
+head -c 2M /dev/zero > /tmp/file; rm /tmp/file
+exec ./http serve";
+    let directory = project("run-settings", "services: {box: {image: example/box}}", scenario);
+    write(&directory, "box.sh", script);
+    add_http_program(&directory);
+    let log = combined(&expect_status(&directory, "run scenario.yaml --logs", 0));
+    let expected = ["user 1234, greeting hello", "memory 67108864, processes 17", "No space left"];
+    assert_contains(&log, &expected);
 }
 
 #[test]

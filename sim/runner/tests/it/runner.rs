@@ -7,7 +7,7 @@ use std::time::Duration;
 use squall_check::verdict;
 use squall_fault::link::PacketLoss;
 use squall_host::{Host, Program, ProgramInfo, Shutdown};
-use squall_record::{Cause, Event, Name, PhaseView, RunRecord, Verdict};
+use squall_record::{Cause, Event, Name, PhaseView, RunRecord, TimedEvent, Verdict};
 use squall_runner::journal::Journal;
 use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, Runner};
@@ -1006,6 +1006,39 @@ async fn exec_step_is_reported_as_a_check_of_its_exit_status() {
         ("false exits with 0", Some(false)),
     ];
     assert_eq!(results, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn workload_passes_only_with_its_required_exit_status() {
+    for (status, passed) in [(1, true), (2, false)] {
+        let text = format!("{HEAD}workload: {{service: a, command: ['false'], status: {status}}}");
+        let record = run_scenario(&Fake::new(), &text).await;
+        let result = &record.summary.invariants[0];
+        assert_eq!(result.name, format!("false exits with {status}"));
+        assert_eq!(result.passed, Some(passed));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn disabling_a_default_property_removes_only_its_failure() {
+    for (key, expected) in [
+        ("no-crash", ["false exits with 0", "no-oom-kill"]),
+        ("no-oom-kill", ["false exits with 0", "no-crash"]),
+        ("commands-succeed", ["no-crash", "no-oom-kill"]),
+    ] {
+        let setting = format!("default_properties: {{{key}: false}}");
+        let step = "      - exec: {target: a, command: ['false']}";
+        let mut record = steps(&Fake::new(), &setting, step).await;
+        // Add a SIGSEGV and an OOM kill, which the fake platform does not generate.
+        for event in [Event::ContainerExited(139), Event::OomKilled] {
+            record.events.push(TimedEvent { event, ..record.events[0].clone() });
+        }
+        let rules = Scenario::read("x.yaml".into(), &format!("{HEAD}{setting}")).unwrap().rules();
+        let Ok(()) =
+            verdict::apply(&rules, &mut record, |_| Ok::<_, Infallible>(Default::default()));
+        let failed = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
+        assert_eq!(Vec::from_iter(failed.map(|one| one.name.as_str())), expected, "{key}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -77,6 +77,39 @@ async fn node_that_does_not_serve_after_healing_fails_the_run() {
     }
 }
 
+/// Runs a short workload during which `a` restarts. `settings` contains additional top-level keys.
+async fn run_with_settings(generate: &str, settings: &str, defect: Option<Defect>) -> RunRecord {
+    let fake = Fake::new();
+    fake.state.lock().unwrap().database.defect = defect;
+    let text = format!(
+        "scenario: x\nsystem: {{compose: c.yml}}\n{settings}
+workload: {{client: db, service: b, nodes: [a, b], generate: {generate}}}
+phases: [{{phase: all, for: 2s, steps: [{{at: 1s, kill: a, for: 100ms}}]}}]"
+    );
+    run_scenario(&fake, &text).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_serve_can_be_disabled() {
+    for is_enabled in [true, false] {
+        let settings = format!("default_properties: {{nodes-serve: {is_enabled}}}");
+        let summary = run_with_settings("set", &settings, Some(Defect::ReadOnly)).await.summary;
+        assert_eq!(summary.verdict == Verdict::Failed, is_enabled, "{summary:#?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn checker_reads_only_the_operations_of_the_selected_sources() {
+    for generate in ["counter", "list-append"] {
+        for (of, passed) in [("*", Some(true)), ("other", None)] {
+            let settings = format!("invariants: [{generate}: {{of: '{of}'}}]");
+            let record = run_with_settings(generate, &settings, None).await;
+            let checker = result(&record, generate);
+            assert_eq!(checker.passed, passed, "{generate} of {of}: {}", checker.detail);
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn data_that_only_one_node_lacks_is_lost() {
     for generate in ["set", "counter", "list-append"] {

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use squall_check::{BalancedAfterRecovery, EveryRequestAnswered, Invariant, Recovers};
+use squall_check::{
+    BalancedAfterRecovery, BankInvariant, EveryRequestAnswered, FinishesInvariant, Invariant,
+    QueueInvariant, Recovers,
+};
 use squall_fault::LinkFault;
 use squall_fault::link::PacketLoss;
 use squall_kubernetes::ClusterParameters;
 use squall_scenario::file::client::BodyTemplate;
 use squall_scenario::file::{
-    ExpectedQuantity, Fault, FaultTargets, LoadChange, ProcessAction, RequestPace,
+    ExpectedQuantity, Fault, FaultTargets, LoadChange, ProcessAction, Recovery, RequestPace,
     ResponseExtractor, Scenario, StepAction, SystemManifests, is_scenario,
 };
 use squall_scenario::units::Share;
@@ -71,6 +74,10 @@ invariants:
   - every-request-answered
   - recovers: {within: 5s}
   - balanced-after-recovery: {tolerance: 20%}
+  - finishes: {id: job, field: state, value: sent, within: 7s}
+  - queue: {ordered: true}
+  - bank: {non_negative: true}
+recovery: {quiet: 3s, within: 9s}
 "#;
 
 #[test]
@@ -124,8 +131,20 @@ fn valid_scenario_file_is_parsed_into_the_values_it_specifies() {
             Recovers { within: Duration::from_secs(5).into() }.into(),
             BalancedAfterRecovery { tolerance: Share(0.2), ..BalancedAfterRecovery::default() }
                 .into(),
+            FinishesInvariant {
+                id: "job".to_owned(),
+                field: "state".to_owned(),
+                value: "sent".to_owned(),
+                within: Duration::from_secs(7).into(),
+                ..FinishesInvariant::default()
+            }
+            .into(),
+            QueueInvariant { ordered: true, ..QueueInvariant::default() }.into(),
+            BankInvariant { non_negative: true, ..BankInvariant::default() }.into(),
         ]
     );
+    let [quiet, within] = [3, 9].map(|seconds| Duration::from_secs(seconds).into());
+    assert_eq!(scenario.rules().recovery, Some(Recovery { quiet, within }));
 }
 
 /// Returns a valid scenario prefix followed by `more`, which starts at line 6.
@@ -536,6 +555,10 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             &[
                 "9: `respond`, `replace.path`, `replace.method` and `queries` only apply to requests",
             ],
+        ),
+        (
+            client("get: http://x/\n    rate: 1/s\n    backend: {all_matches: '(a)'}"),
+            &["4: `all_matches` is only valid in `operation`"],
         ),
         (
             phase("steps: [{http: {port: 80, replace: {status: 503}, target: a}}]"),

@@ -238,6 +238,16 @@ fn stopped_container_finds_its_files_damaged() {
 
 #[test]
 #[needs(GUESTS)]
+fn bit_flip_changes_no_file_outside_its_path() {
+    let flip = "bit_flip: {target: db, path: '*/other'}";
+    let record = run(&format!("{{at: 1500ms, kill: db, for: 1s}}, {{at: 1500ms, {flip}}}"));
+    assert!(log(&record).contains("found state: version 1|"), "{}", log(&record));
+    let events = events(&record).join("\n");
+    assert!(events.contains("no file matching `*/other`"), "{events}");
+}
+
+#[test]
+#[needs(GUESTS)]
 fn damage_does_not_depend_on_earlier_damage() {
     let last_flip = |earlier: &str| {
         let steps =

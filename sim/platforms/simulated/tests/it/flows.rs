@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::extract::Path as UrlPath;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
-use http::{HeaderMap, StatusCode, header};
+use axum::routing::{any, get, post};
+use http::{HeaderMap, Method, StatusCode, Uri, header};
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
 use squall_runner::RunOptions;
@@ -32,6 +32,11 @@ fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
         let (valid_sessions, stored) = (sessions.clone(), orders.clone());
         let (out, login_out) = (host.out.clone(), host.out.clone());
         let print = move |line: String| async move { out.line(&line) };
+        let request_out = host.out.clone();
+        let log_request = move |method: Method, uri: Uri, headers: HeaderMap| async move {
+            let authority = headers[header::HOST].to_str().unwrap();
+            request_out.line(&format!("{method} {authority}{uri}"));
+        };
         let login = move |form: String| async move {
             login_out.line(&format!("login {form}"));
             let Some(name) = form.strip_suffix("&password=open%20sesame") else {
@@ -65,6 +70,7 @@ fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
         let app = Router::new()
             .route("/login", post(login).get(|| async { "Please log in" }))
             .route("/print", post(print))
+            .route("/log", any(log_request))
             .route("/home", get(home))
             .route("/orders", post(add).get(list))
             .route("/echo/{text}", get(|UrlPath(text): UrlPath<String>| async { text }))
@@ -281,6 +287,49 @@ fn client_scenario(keys: &str) -> String {
 phases: [{{phase: p, for: 3s}}]
 invariants: [no-server-error]"
     )
+}
+
+#[test]
+fn server_receives_the_configured_method_host_and_query() {
+    let replace = "http: {target: shop, port: 80, replace: {method: PUT, queries: {q: '7'}}}";
+    for (keys, step, expected) in [
+        ("put: URL", "", "PUT localhost:8080/log"),
+        ("delete: URL", "", "DELETE localhost:8080/log"),
+        ("patch: URL", "", "PATCH localhost:8080/log"),
+        ("head: URL", "", "HEAD localhost:8080/log"),
+        ("flow: [patch: URL]", "", "PATCH localhost:8080/log"),
+        ("flow: [head: URL]", "", "HEAD localhost:8080/log"),
+        ("get: URL, host: shop.test", "", "GET shop.test/log"),
+        ("get: 'URL?q=1'", replace, "PUT localhost:8080/log?q=7"),
+    ] {
+        let keys = keys.replace("URL", "http://localhost:8080/log");
+        let scenario = format!(
+            "clients: [{{name: c, think_time: 1s, {keys}}}]
+phases: [{{phase: p, for: 3s, steps: [{step}]}}]
+recovery: false"
+        );
+        let record = run("methods", "", &scenario);
+        assert_eq!(record.log.lines.last().unwrap().text, expected, "{keys}");
+    }
+}
+
+#[test]
+fn captured_cookie_is_available_to_later_steps() {
+    let flow = "flow: [
+  post: {url: /login, form: {name: ann, password: '${PASSWORD}'}, expect: {url: /home}, capture: {cookie: name, as: who}},
+  get: {url: '/echo/${who}', expect: {body: ann}}]";
+    let summary = run_client("cookie", flow).summary;
+    assert_eq!(summary.verdict, Verdict::Passed, "{summary:#?}");
+}
+
+#[test]
+fn operation_records_its_node_and_all_matches() {
+    let operation = "{f: read, node: replica, value: {all_matches: '([a-z])[0-9]'}}";
+    let flow = format!("flow: [get: {{url: /echo/a1-b2, operation: {operation}}}]");
+    let record = run_client("operation", &flow);
+    let operation = record.requests[0].operation.as_ref().unwrap();
+    assert_eq!(operation.node, Some("replica".into()));
+    assert_eq!(operation.output, serde_json::json!(["a", "b"]));
 }
 
 #[test]
