@@ -315,7 +315,7 @@ pub(crate) struct RunArgs {
 
 const SHRINK_EXAMPLES: &str = "\
 Examples:
-  squall shrink FILE --explore --seed 7   shrink the faults that this seed generates
+  squall shrink FILE --explore --seed 7   shrink a run with generated faults
   squall shrink run.json                  shrink a run that was saved with --record
   squall shrink sweep.jsonl --seed 17     shrink one run of a sweep
 
@@ -325,7 +325,7 @@ Exit status:
   254 invalid arguments, input or output path   255 simulator error, or the result does not replay";
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = SHRINK_EXAMPLES, mut_arg("file", |arg| arg.help("What `squall run` accepts, a record from `squall run --record`, or results from `squall sweep --output`")))]
+#[command(after_help = SHRINK_EXAMPLES, mut_arg("file", |arg| arg.help("A scenario or manifests, a record from `squall run --record`, or results from `squall sweep --output`")))]
 pub(crate) struct ShrinkArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,

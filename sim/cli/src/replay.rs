@@ -23,7 +23,7 @@ use crate::scenarios::ResolvedFile;
 const TEXT_CHARS_MAX: usize = 500;
 
 const RECORDED_OPTIONS: &str =
-    "a replay uses the recorded options; use `squall run` to change them";
+    "a record determines the options of its run; to change them, name the scenario instead";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -81,10 +81,7 @@ pub(crate) fn run_args(
     {
         return Err(bad_input(RECORDED_OPTIONS));
     }
-    let mut recorded = open(&args.run, scenario, permissions)?;
-    let command = recorded.replay(&permissions.invocation(), recorded.seed).command("run");
-    recorded.file.note = Some(format!("replaying: {}", one_line(&command, TEXT_CHARS_MAX)));
-    Ok(RunArgs { run: recorded, ..args })
+    Ok(RunArgs { run: open(&args.run, scenario, permissions)?, ..args })
 }
 
 /// If FILE is a record, replaces it with the recorded scenario and options. Prints any error.
@@ -127,12 +124,15 @@ fn open(
     let examples = if wanted.requests.is_empty() { &replay.selection } else { wanted };
     let requests = examples.requests.clone();
     permissions.restrict(&replay.invocation);
-    Ok(SelectedRun {
+    let mut run = SelectedRun {
         file: ResolvedFile { path: as_operand(path), note: None },
         selection: Selection { requests, files, ..replay.selection },
         seed: replay.seed,
         expected: Some(expected),
-    })
+    };
+    let command = run.replay(&permissions.invocation(), run.seed).command("run");
+    run.file.note = Some(format!("replaying: {}", one_line(&command, TEXT_CHARS_MAX)));
+    Ok(run)
 }
 
 /// Validates the value of `--expect-trace`.
@@ -243,6 +243,15 @@ impl ExpectedRun {
             ));
         }
         Err(CommandExit::NotReproduced)
+    }
+
+    /// Warns, with the changed inputs, if a run of `plan` has another trace than this one.
+    pub(crate) fn warn_if_different(&self, trace_hash: &str, plan: &ScenarioPlan) {
+        if trace_hash != self.trace_hash {
+            print_stderr("warning: this run differs from the recorded one");
+            let differences = self.differences(&fingerprint::compute(plan, crate::VERSION));
+            differences.iter().for_each(|difference| print_stderr(format_args!("  {difference}")));
+        }
     }
 
     fn differences(&self, current: &Fingerprint) -> Vec<String> {

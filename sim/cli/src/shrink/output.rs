@@ -179,7 +179,8 @@ impl<'a> ShrunkFile<'a> {
 fn default_output(args: &ShrinkArgs) -> PathBuf {
     let stem = args.run.file.path.file_stem().unwrap_or_default().to_string_lossy();
     let variant = args.run.selection.variant.iter().map(|name| format!("-{name}"));
-    let variant: String = variant.collect();
+    // The name may come from a record, so it must not select a directory.
+    let variant = String::from_iter(variant).replace(|c: char| c == '/' || c.is_control(), "-");
     let name = format!("{stem}{variant}-shrunk.yaml");
     args.run.file.path.with_file_name(name)
 }
