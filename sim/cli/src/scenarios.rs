@@ -78,8 +78,8 @@ pub(crate) fn resolve(argument: &str) -> Result<ResolvedFile, String> {
     let mut scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
     let compose = || compose_file(&argument);
     let system = system_file(&argument);
-    if matches!(system, Ok(Some(_))) && scenarios.iter().all(|path| is_shrunk(path)) {
-        scenarios.clear();
+    if matches!(system, Ok(Some(_))) || !scenarios.iter().all(|path| is_shrunk(path)) {
+        scenarios.retain(|path| !is_shrunk(path));
     }
     let found = match &scenarios[..] {
         [one] => PathBuf::clone(one),
@@ -153,8 +153,8 @@ pub(crate) fn compose_file(directory: &Path) -> Option<PathBuf> {
     DEFAULT_FILE_NAMES.iter().map(|name| directory.join(name)).find(|path| path.is_file())
 }
 
-/// Returns true if a file has a name that `shrink` or `sweep` generates. Saving a run of a Compose
-/// directory must not change what that directory selects.
+/// Returns true if a file has a name that `shrink` or `sweep` generates. Saving a run must not
+/// change what a directory selects.
 pub(crate) fn is_shrunk(path: &Path) -> bool {
     path.to_string_lossy().ends_with("-shrunk.yaml")
 }

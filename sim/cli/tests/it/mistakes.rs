@@ -152,16 +152,18 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     for record in ["run.json", "sweep.jsonl --seed 1"] {
         let (status, output) = run(&project, &format!("shrink {record} --max-runs 0"));
         assert_eq!(status, 1, "{output}");
+        assert!(output.starts_with("replaying: ") && !output.contains("differs"), "{output}");
         let header = format!("squall shrink {options} --seed 1");
         assert_contains(&read(&project, "s-shrunk.yaml"), &[&header]);
     }
+    assert_contains(&run(&project, "run .").1, &["note: using ./s.yaml"]);
     write(&project, "nginx.conf", &NGINX.replace("hello", "changed"));
     for line in ["why run.json", "why run.json --causality"] {
         let (status, output) = run(&project, line);
         assert_eq!(status, 3, "{output}");
         assert!(output.contains("not reproduced: ") && output.contains("nginx.conf"), "{output}");
     }
-    assert_contains(&run(&project, "shrink run.json --max-runs 0").1, &["warning: ", "nginx.conf"]);
+    assert_contains(&run(&project, "shrink run.json --max-runs 0").1, &["differs", "nginx.conf"]);
 }
 
 #[test]
