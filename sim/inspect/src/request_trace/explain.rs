@@ -187,9 +187,10 @@ impl Analysis<'_> {
                 }
             },
             Some(CallEnd::ClosedByPeer) => "closed the connection without a response".to_owned(),
-            Some(CallEnd::Failed(ErrorKind::ConnectionRefused)) => {
-                "refused the connection".to_owned()
-            }
+            Some(CallEnd::Failed(ErrorKind::ConnectionRefused)) => match lost.count() {
+                0 => "refused the connection".to_owned(),
+                _ => format!("did not respond for {duration}, and then refused the connection"),
+            },
             Some(CallEnd::Failed(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)) => {
                 "reset the connection".to_owned()
             }
