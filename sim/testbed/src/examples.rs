@@ -9,7 +9,7 @@ use squall_discovery::{ExampleDocument, Examples};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_learn::ApiDocument;
 use squall_learn::source::{SourceRequest, parse_curl, parse_har};
-use squall_record::{RequestOption, Selection, shell_quote};
+use squall_record::{RequestOption, Selection};
 use squall_scenario::file::Located;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, Secrets};
 
@@ -154,12 +154,9 @@ fn check_is_default_scenario(scenario: &Scenario, selection: &Selection) -> Resu
         return Ok(());
     }
     let file = &scenario.file;
-    let manifests = scenario.system.manifests.paths().first().map_or("", |path| &path.value);
-    let manifests = Path::new(&**file).with_file_name(manifests);
-    let manifests = shell_quote(&manifests.display().to_string());
     let message = format!("`--request` generates a scenario, so it cannot be used with {file}");
-    Err(Diagnostic::new(message).help(format!(
-        "use `squall run {manifests} --request …`, or print the generated clients with \
-         `squall init {manifests} --request … --output -` and copy them into your scenario"
-    )))
+    let help = "name the Compose file or the manifests instead: `squall run compose.yaml --request …`. \
+                To keep your scenario, copy the clients and invariants from \
+                `squall init compose.yaml --request … --output -` into it";
+    Err(Diagnostic::new(message).help(help))
 }

@@ -90,7 +90,7 @@ pub(crate) struct SweepArgs {
     /// Output format
     #[arg(long, help_heading = "Results", value_enum, default_value_t = Format::Text)]
     pub(crate) format: Format,
-    /// Write the results to this file as JSON Lines, for `--merge`
+    /// Write the results to this file as JSON Lines, for `--merge`, `replay`, `why` and `shrink`
     #[arg(long, help_heading = "Results", value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     /// Show a metric's distribution over the runs. Accepts `INVARIANT.METRIC`,
@@ -98,14 +98,14 @@ pub(crate) struct SweepArgs {
     #[arg(long, help_heading = "Results", value_name = "NAME")]
     pub(crate) metric: Vec<String>,
     /// Real time after which a run is killed and reported as hung
-    #[arg(long, help_heading = "Each run", value_name = "LIMIT", default_value = "120s", value_parser = duration)]
+    #[arg(long, help_heading = "Execution", value_name = "LIMIT", default_value = "120s", value_parser = duration)]
     pub(crate) run_timeout: Duration,
     /// Memory limit per run, in MiB
-    #[arg(long, help_heading = "Each run", value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
+    #[arg(long, help_heading = "Execution", value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
     pub(crate) memory_limit: u64,
     /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
     /// `0%`, the default with `--each-call`, repeats none
-    #[arg(long, help_heading = "Each run", value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
+    #[arg(long, help_heading = "Execution", value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
     pub(crate) replay_sample: f64,
     /// Run only shard I (0-based) of N; `auto/N` reads I from JOB_COMPLETION_INDEX
     #[arg(long, help_heading = "Shards", value_name = "I/N", default_value = "0/1", value_parser = shard)]

@@ -65,7 +65,10 @@ const OPTIONS: [(&str, &str); 16] = [
     ("--docker --kubernetes --k8s --platform", "use `--on docker` or `--on kubernetes`"),
     ("--debug --log-level --follow", "use `squall run FILE --verbose --logs`"),
     ("--runs --repeat --count", "use `squall sweep FILE --seeds 0..100`"),
-    ("--tolerance", "it was removed; set `tolerance: {absolute: 500ms}` in the scenario"),
+    (
+        "--tolerance",
+        "it was removed; set `tolerance: {absolute: 500ms}` in the scenario. Two records use the default tolerance",
+    ),
     (
         "--worker-timeout",
         "it was removed; a sweep waits 5 min for a pod, and the same command resumes it",

@@ -177,7 +177,7 @@ fn invalid_example_is_named_and_starts_nothing() {
         (". --request 'curl -d @/etc/passwd x'", "--allow-path"),
         (". --request 'tets: pytest'", "no service `tets`"),
         (". --request 'curl x' --test 'tests: true'", "cannot be used with `--test`"),
-        ("other/s.yaml --request 'curl x'", "use `squall run other/../compose.yaml --request …`"),
+        ("other/s.yaml --request 'curl x'", "with other/s.yaml help: name the Compose file"),
     ] {
         assert_contains(&unwrapped(&run(&project, &format!("run {arguments}"), 254)), &[problem]);
     }

@@ -42,7 +42,7 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
     (
         "network links",
         "duplicate corrupt reorder",
-        "it is now only a step, which lasts until it is healed: `steps: [{duplicate: {percent: 1%, target: SERVICE}}]`",
+        "it was removed; use the step of the same name, such as `steps: [{duplicate: {percent: 1%, target: SERVICE}}]`",
     ),
     (
         "system.cluster",
@@ -52,7 +52,7 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
     (
         "system.cluster",
         "watch relist",
-        "it was removed; `proxy_sync` sets how long a change of a pod takes to affect its Service",
+        "it was removed; `proxy_sync` sets the endpoint propagation delay",
     ),
     (
         "phases.steps",
