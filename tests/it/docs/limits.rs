@@ -14,7 +14,7 @@ const HEAD: &str = "\
 
 A simulation simplifies the real system. A passing run does not verify the behaviours listed here.
 
-## The ten most common limits
+## The ten most common limitations
 
 1. **Squall needs Linux.** Running images needs root or [unprivileged user namespaces](guests.md#requirements), and building them needs a
    container engine.
@@ -23,18 +23,18 @@ A simulation simplifies the real system. A passing run does not verify the behav
 3. **The built-in clients use only HTTP/1.1.** For gRPC, WebSockets or a queue, run [your own tests](workloads.md) or
    [a database client](database.md).
 4. **The default scenario tests only the requests that Squall finds.** Checking writes needs [an example](lost-writes.md) or an OpenAPI
-   document, and omits updates and deletes. Migrations and first users need [a setup command](scenarios.md#setup-commands).
-5. **Experiments have one fault each.** Overlapping faults and rare timings need [a sweep](explore.md), which samples schedules and does
-   not prove a system correct.
+   document. Updates and deletes are not tested. Migrations and initial user accounts need [a setup command](scenarios.md#setup-commands).
+5. **The default experiments have one fault each.** For overlapping faults, write a scenario or [generate faults](explore.md). A sweep
+   samples schedules, and does not prove a system correct.
 6. **Computation and startup times are [estimates](cpu.md).** Latencies do not predict capacity. Set `system.startup` or
    `system.computation` if a result depends on them.
-7. **Every run starts the whole system, and uses one core.** A system with many containers or a JVM can take minutes. See
+7. **A simulation starts the whole system, and uses one core.** A system with many containers or a JVM can take minutes. See
    [Performance](speed.md#faster-sweeps).
 8. **One thread runs at a time.** A data race appears only with some seeds, and never if it needs two CPUs.
-9. **The Kubernetes control plane is [a model](control-plane.md).** Operators, custom resources and autoscaling under load are
-   [not supported](kubernetes.md#fields).
-10. **A seed replays only with the same version of Squall and the same files.** With images, [the kernel and the CPU](determinism.md) can
-    matter too.
+9. **The Kubernetes control plane is [a model](control-plane.md).** Operators, [most custom resources](kubernetes.md#fields) and
+   autoscaling under load are not supported.
+10. **A seed replays only with the same build of Squall and the same files.** With images or installed programs,
+    [the kernel and the CPU](determinism.md) can also affect the run.
 
 The following sections are generated from the crates' documentation and the accepted differences from Docker.
 
