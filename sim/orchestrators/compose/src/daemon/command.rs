@@ -301,8 +301,12 @@ impl ComposeSupervisor {
         self.publish_action(host, "kill");
         self.manager.signal(host, HostSignal::Terminate);
         if phase == Some(ContainerPhase::Paused) {
-            // A frozen process cannot handle the signal.
+            // A frozen process cannot handle the signal, so Docker unpauses the container.
+            if let Some(member) = self.lock().member_mut(host) {
+                member.phase = ContainerPhase::Running;
+            }
             self.manager.signal(host, HostSignal::Continue);
+            self.notify_changed();
         }
         if self.until_down(host, grace).await.is_err() {
             self.record_note(host, "docker stop: grace period expired, sending SIGKILL");

@@ -466,6 +466,20 @@ async fn pause_freezes_container_and_keeps_dns_name() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn stop_unpauses_a_container_for_its_grace_period() {
+    let (compose, fake) = system(&services(&[("db", "")]));
+    compose.up().await.unwrap();
+    compose.pause("db").unwrap();
+    fake.exit_on_sigterm("db", 5_000, 0);
+    let pause_again = async {
+        sleep_ms(1_000).await;
+        assert!(compose.unpause("db").is_err());
+        compose.pause("db").unwrap();
+    };
+    tokio::join!(compose.stop("db"), pause_again).0.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn health_status_depends_on_consecutive_failures() {
     let check = ", healthcheck: {test: [CMD, probe], interval: 10s, timeout: 1s, retries: 2, start_period: 20s, start_interval: 1s}";
     let (compose, fake) = system(&services(&[("db", check)]));
