@@ -275,7 +275,7 @@ impl ComposeSupervisor {
         self.until_down(host, KILL_TIMEOUT).await
     }
 
-    async fn stop(&self, host: HostId) -> Result<(), String> {
+    async fn stop(self: &Arc<Self>, host: HostId) -> Result<(), String> {
         self.run_stop_hooks(host).await?;
         let grace = self.lock().member(host).map(|member| {
             let service = &member.container.service;
@@ -289,7 +289,7 @@ impl ComposeSupervisor {
         }
     }
 
-    async fn stop_within(&self, host: HostId, grace: Duration) -> Result<(), String> {
+    async fn stop_within(self: &Arc<Self>, host: HostId, grace: Duration) -> Result<(), String> {
         if !self.mark_manually_stopped(host) {
             return Ok(());
         }
@@ -302,11 +302,7 @@ impl ComposeSupervisor {
         self.manager.signal(host, HostSignal::Terminate);
         if phase == Some(ContainerPhase::Paused) {
             // A frozen process cannot handle the signal, so Docker unpauses the container.
-            if let Some(member) = self.lock().member_mut(host) {
-                member.phase = ContainerPhase::Running;
-            }
-            self.manager.signal(host, HostSignal::Continue);
-            self.notify_changed();
+            self.freeze(host, false)?;
         }
         if self.until_down(host, grace).await.is_err() {
             self.record_note(host, "docker stop: grace period expired, sending SIGKILL");

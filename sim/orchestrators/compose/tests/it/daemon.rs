@@ -467,12 +467,14 @@ async fn pause_freezes_container_and_keeps_dns_name() {
 
 #[tokio::test(start_paused = true)]
 async fn stop_unpauses_a_container_for_its_grace_period() {
-    let (compose, fake) = system(&services(&[("db", "")]));
+    let (compose, fake) = system(&services(&[("db", CHECK)]));
     compose.up().await.unwrap();
     compose.pause("db").unwrap();
     fake.exit_on_sigterm("db", 5_000, 0);
+    fake.history();
     let pause_again = async {
-        sleep_ms(1_000).await;
+        sleep_ms(2_100).await;
+        assert_eq!(fake.history_matching(&["exec"]).len(), 1);
         assert!(compose.unpause("db").is_err());
         compose.pause("db").unwrap();
     };
