@@ -445,7 +445,8 @@ impl<'a> FaultInjector<'a> {
                 continue;
             }
             // An overlapping fault has started the container, and another has paused it.
-            if undo && process == ProcessAction::Start && self.is_paused(service) {
+            let is_started = !self.stopped.contains(&service.value);
+            if undo && process == ProcessAction::Start && is_started && self.is_paused(service) {
                 continue;
             }
             if starts && self.is_powered_off(service) {

@@ -934,6 +934,21 @@ async fn skipped_power_loss_does_not_end_an_earlier_one() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn stop_is_undone_although_the_container_was_paused_in_its_grace_period() {
+    use ProcessAction::{Pause, Start, Stop, Unpause};
+    let fake = Fake::new();
+    let text = format!(
+        "{HEAD}
+phases:
+  - {{phase: one, for: 9s, steps: [{{at: 1s, stop: b, for: 3s}}, {{at: 2s, pause: b, for: 4s}}]}}
+"
+    );
+    run_scenario(&fake, &text).await;
+    let acts = Vec::from_iter(fake.state.lock().unwrap().acts.iter().map(|(_, act)| *act));
+    assert_eq!(acts, [Stop, Pause, Start, Unpause]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn inferred_role_fails_the_step_on_a_platform_that_cannot_observe_traffic() {
     let roles = "roles: {leader: {among: [a, b], inferred_from: traffic}}";
     let record = steps(&Fake::new(), roles, "      - {at: 1s, kill: leader}").await;
