@@ -245,12 +245,10 @@ impl ExpectedRun {
         Err(CommandExit::NotReproduced)
     }
 
-    /// Warns, with the changed inputs, if a run of `plan` has another trace than this one.
-    pub(crate) fn warn_if_different(&self, trace_hash: &str, plan: &ScenarioPlan) {
+    /// Prints a warning if `trace_hash` is not that of this run.
+    pub(crate) fn warn_if_different(&self, trace_hash: &str) {
         if trace_hash != self.trace_hash {
             print_stderr("warning: this run differs from the recorded one");
-            let differences = self.differences(&fingerprint::compute(plan, crate::VERSION));
-            differences.iter().for_each(|difference| print_stderr(format_args!("  {difference}")));
         }
     }
 

@@ -30,8 +30,8 @@ use crate::args::{ShrinkArgs, reject_branch};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, inconclusive, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;
-use crate::parallel;
 use crate::trials::{self, TrialLimits};
+use crate::{parallel, replay};
 use output::{FileContents, ShrunkFile};
 
 /// The error that [`minimize`] returns after a termination signal.
@@ -115,6 +115,9 @@ pub(crate) fn minimize<'a>(
     let file = ShrunkFile::new(args, context)?;
     let (testbed, run) = context.plan(&args.run)?;
     let (plan, seed) = (&run.plan, run.seed);
+    if args.run.expected.is_some() {
+        replay::compare_fingerprint(&args.run, plan);
+    }
     // Clear the expected failures, which would stop the search from removing the checks that they
     // name.
     let mut scenario = Scenario::clone(&plan.scenario);
@@ -131,7 +134,7 @@ pub(crate) fn minimize<'a>(
         })?;
     print_problem(&first);
     if let Some(recorded) = &args.run.expected {
-        recorded.warn_if_different(&first.trace_hash, plan);
+        recorded.warn_if_different(&first.trace_hash);
     }
     let signatures = Vec::from_iter(first.failures.iter().map(|one| one.signature.clone()));
     let selected = args.failure.select(&signatures)?.and_then(|signature| {

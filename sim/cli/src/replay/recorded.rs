@@ -106,7 +106,7 @@ fn from_sweep(
     if runs.len() > 1 {
         let labels: Vec<String> = runs.iter().map(|(run, _)| run.label()).collect();
         return Err(format!(
-            "several runs have seed {seed}: {}\n  help: select one with `--variant NAME`, or pass its scenario file in place of the results; `squall replay` has `--scenario FILE`",
+            "several runs have seed {seed}: {}\n  help: select one with `--variant NAME` or `squall replay --scenario FILE`",
             one_line(&labels.join(", "), TEXT_CHARS_MAX)
         ));
     }
