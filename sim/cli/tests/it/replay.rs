@@ -124,6 +124,7 @@ fn record_cannot_set_other_options_or_name_a_scenario_elsewhere() {
     ] {
         edit_record(&directory, |record| record["origin"]["replay"][key] = value.clone());
         assert_contains(&run(&directory, "replay edited.json", 254), &[message]);
+        assert_contains(&run(&directory, "shrink edited.json", 254), &[message]);
     }
     assert!(!directory.join("written").exists());
     let parts = ["\nreproduced: "];
