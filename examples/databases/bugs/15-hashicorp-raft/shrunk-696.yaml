@@ -16,12 +16,12 @@ phases:
       - {at: 1s, for: 2.5s, disk: {operations: sync, target: [node2, node3], slow: 3s}}
       - at: 1.1s
         exec:
-          service: client
+          target: client
           command: >-
             for i in 1 2 3 4; do echo '{"f":"setup","node":"node1"}' | list client & sleep 0.1; done;
             printf '{"f":"transfer_leadership","node":"%s"}\n' node1 node1 node1 | list client
       - {at: 3s, for: 1s, partition: {between: node1, and: [node2, node3]}}
       - at: 7s
         exec:
-          service: client
+          target: client
           command: for i in 1 2 3 4 5 6; do echo '{"f":"transfer_leadership","node":"node1"}' | list client; sleep 0.3; done

@@ -17,11 +17,11 @@ phases:
       - {at: 1s, for: 3.5s, partition: {between: node1, and: [node2, node3]}}
       - at: 1.01s
         exec:
-          service: client
+          target: client
           command: for i in $(seq 30); do echo '{"f":"setup","node":"node1"}' | list client & done; wait
       - at: 4s
         exec:
-          service: client
+          target: client
           command: printf '{"f":"%s","node":"%s"}\n' setup node2 setup node2 snapshot node2 snapshot node3 | list client
 
 invariants: [set: {lag: 3s}]
