@@ -52,7 +52,10 @@ pub(super) async fn run(context: &Context, host: &Host) -> io::Result<()> {
             Err(io::Error::other("corrupt index"))
         }
         Some(Bug::Hang) => {
-            context.record_violation();
+            // Without final reads, the quiet period has no request that could fail.
+            if context.case.workload.final_read().is_some() {
+                context.record_violation();
+            }
             pending().await
         }
         _ => serve(context, host).await,
