@@ -160,6 +160,10 @@ pub trait HostManager: Send + Sync + 'static {
     fn start_auxiliary(&self, host: HostId, program: &Program, spec: &ProcessSpec) {
         self.start(host, program, spec);
     }
+    /// Returns false during a power loss, when no process can start.
+    fn is_powered(&self, _host: HostId) -> bool {
+        true
+    }
     /// Signals the host's process. Does nothing if there is none.
     fn signal(&self, host: HostId, signal: HostSignal);
     /// Resolves to the exit status of the host's current or most recent process. After a power

@@ -201,7 +201,8 @@ impl SupervisedContainer {
 impl ComposeSupervisor {
     /// Starts a container that has no process, after a random delay like Docker's. Its address and
     /// DNS names exist before the process does, so connections are refused in between. A stop
-    /// during the delay cancels the start. Returns true if this call started the process.
+    /// during the delay cancels the start, and so does a power loss that lasts until its end.
+    /// Returns true if this call started the process.
     pub(super) async fn start(self: &Arc<Self>, host: HostId) -> bool {
         let Some(initial) = self.generation(host) else {
             return false;
@@ -215,11 +216,16 @@ impl ComposeSupervisor {
         }
         let connected = self.generation(host);
         tokio::time::sleep(self.process_start(host)).await;
-        let is_current = self.generation(host) == connected;
-        if is_current {
-            self.run(host);
+        if self.generation(host) != connected {
+            return false;
         }
-        is_current
+        let is_powered = self.manager.is_powered(host);
+        if is_powered {
+            self.run(host);
+        } else {
+            self.take_down(host, ContainerExit::KILLED, false);
+        }
+        is_powered
     }
 
     fn process_start(&self, host: HostId) -> Duration {

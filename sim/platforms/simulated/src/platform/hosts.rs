@@ -171,6 +171,10 @@ impl HostManager for SimulatedPlatform {
         }
     }
 
+    fn is_powered(&self, host: HostId) -> bool {
+        !self.lock().powered_off.contains(&host)
+    }
+
     fn exit(&self, host: HostId) -> BoxFuture<'static, ContainerExit> {
         let exit = self.control.exit(host);
         let (control, journal) = (self.control.clone(), self.journal.clone());

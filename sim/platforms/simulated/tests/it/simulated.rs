@@ -333,11 +333,13 @@ phases:
     for: 6s
     steps: [{{{first}: one, for: 1s}}, {{at: {at_ms}ms, power_off: one, for: 1s}}]
   - {{phase: after, for: 2s, expect: {{success: 100%}}}}
+exits: {{one: never}}
 "
             );
-            let record = run_scenario("power-during-start", 1, &scenario);
-            let result = &record.summary.phases[1].expectations[0];
+            let summary = run_scenario("power-during-start", 1, &scenario).summary;
+            let result = &summary.phases[1].expectations[0];
             assert_eq!(result.passed, Some(true), "{scenario}{result:?}");
+            assert_ne!(summary.verdict, Verdict::Failed, "{scenario}{:#?}", summary.invariants);
         }
     }
 }
