@@ -54,18 +54,18 @@ invariants:
   - bounded-retries: {requests: transfers, calls: [calls1, calls2], at_most: 24}
 
 # Each mode sends either puts or transactions, so one of the two steps matches nothing.
+allow_ineffective_faults: true
+
 variants:
   local:
+    allow_ineffective_faults: false
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
     # This mode does not use the store, so a fault on the store is inconclusive.
     expected: {verdict: inconclusive}
   kvstore:
-    allow_ineffective_faults: true
     system: {environment: {KVSTORE_MODE: kvstore}}
     expected: {failures: [bounded-retries]}
   resilientkvstore:
-    allow_ineffective_faults: true
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
     expected: {failures: [bank/balances-sum-to-zero, bank/indeterminate-at-most-once]}
-  transactionalkvstore:
-    allow_ineffective_faults: true
+  transactionalkvstore: {}
