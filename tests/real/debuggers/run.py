@@ -104,7 +104,7 @@ def record_deadlock(language, project):
     save_image(project / "app.tar", app, paths)
     (project / "compose.yaml").write_text(json.dumps({"services": {"app": {"image": "app:1", "command": command}}}))
     (project / "deadlock.yaml").write_text(SCENARIO)
-    run(SQUALL, "run", "deadlock.yaml", "--record", "run.json", cwd=project, statuses=(2,))
+    run(SQUALL, "run", "deadlock.yaml", "--record", "run.json", cwd=project)
 
 
 def check_deadlock(language, project):
