@@ -96,7 +96,7 @@ def run_on_docker(project):
 
 def observations(log):
     """Returns the values in a log of Compose or Squall, by `SERVICE/KEY`."""
-    line = r"^(?:[\d:.]+ )?(?:probe-)?(?!root )([a-z]+)(?:-1)? +\| (?!squall:)(\S+)(.*)$"
+    line = r"^(?: *[\d.]+ s )?(?:probe-)?(?!root )([a-z]+)(?:-1)? +\| (?!squall:)(\S+)(.*)$"
     return {f"{service}/{key}": value.strip() for service, key, value in re.findall(line, log, re.MULTILINE)}
 
 
