@@ -40,6 +40,8 @@ class Suite:
 def cpython() -> Suite:
     python, driver = Path("/usr/bin/python3"), HERE / "cpython_driver.py"
     modules = {test: module for module, test in map(str.split, lines(python, driver, "list", *CPYTHON_MODULES))}
+    # Guests have no UDP-Lite. Whether Docker has it depends on the host's kernel.
+    modules = {test: module for test, module in modules.items() if "UDPLITE" not in test}
     groups = []
     for module in CPYTHON_MODULES:
         groups += chunks([test for test in modules if modules[test] == module], 100)
