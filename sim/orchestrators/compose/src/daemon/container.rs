@@ -200,9 +200,9 @@ impl SupervisedContainer {
 
 impl ComposeSupervisor {
     /// Starts a container that has no process, after a random delay like Docker's. Its address and
-    /// DNS names exist before the process does, so connections are refused in between. A stop
-    /// during the delay cancels the start, and so does a power loss that lasts until its end.
-    /// Returns true if this call started the process.
+    /// DNS names exist before the process does, so connections are refused in between. The start is
+    /// cancelled if the container is stopped during the delay, or if the host has no power after
+    /// it. Returns true if this call started the process.
     pub(super) async fn start(self: &Arc<Self>, host: HostId) -> bool {
         let Some(initial) = self.generation(host) else {
             return false;
@@ -223,7 +223,8 @@ impl ComposeSupervisor {
         if is_powered {
             self.run(host);
         } else {
-            self.take_down(host, ContainerExit::KILLED, false);
+            // It starts at power-on, so its dependents keep waiting.
+            self.take_down(host, ContainerExit::KILLED, true);
         }
         is_powered
     }

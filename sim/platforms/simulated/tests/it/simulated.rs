@@ -334,14 +334,36 @@ phases:
     steps: [{{{first}: one, for: 1s}}, {{at: {at_ms}ms, power_off: one, for: 1s}}]
   - {{phase: after, for: 2s, expect: {{success: 100%}}}}
 exits: {{one: never}}
+allow_ineffective_faults: true
 "
             );
             let summary = run_scenario("power-during-start", 1, &scenario).summary;
             let result = &summary.phases[1].expectations[0];
             assert_eq!(result.passed, Some(true), "{scenario}{result:?}");
-            assert_ne!(summary.verdict, Verdict::Failed, "{scenario}{:#?}", summary.invariants);
+            assert_eq!(summary.verdict, Verdict::Passed, "{scenario}{:#?}", summary.invariants);
         }
     }
+}
+
+#[test]
+fn dependent_restarts_after_a_power_loss_during_the_restart_of_its_dependency() {
+    let compose = "
+services:
+  one: {image: test/web, environment: {NAME: first}, healthcheck: {test: [CMD, 'true'], interval: 1s}}
+  two:
+    image: test/web
+    environment: {NAME: second}
+    depends_on: {one: {condition: service_healthy, restart: true}}
+";
+    let scenario = "
+scenario: test
+system: {compose: compose.yml, use: {test/web: web}}
+phases: [{phase: all, for: 9s, steps: [{restart: one}, {at: 300ms, power_off: one, for: 2s}]}]
+";
+    let (directory, programs) = (test_directory("power-dependent"), registry(&[("web", load)]));
+    let plan = open_plan(&directory, scenario, &[("compose.yml", compose)], &programs).unwrap();
+    let summary = simulate(&plan, 1).summary;
+    assert_eq!(summary.verdict, Verdict::Passed, "{:#?}", summary.invariants);
 }
 
 #[test]
