@@ -68,7 +68,8 @@ def shop(directory):
     url = "http://localhost:8080/orders"
     scenario = {
         "scenario": "database-dies",
-        "system": {"compose": "docker-compose.yml", "use": {"*": "installed"}},
+        # A baseline of version 0.1.0 accepts only this alias of `installed`.
+        "system": {"compose": "docker-compose.yml", "use": {"*": "real"}},
         "clients": [
             {"name": "buyers", "post": url, "rate": "5/s", "operation": {"f": "add", "value": 1}, **orders},
             {"name": "office", "get": url, "rate": "2/s", "operation": {"f": "read", "value": "$.orders"}, **orders},
