@@ -419,10 +419,11 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[&[SQUALL, YAML], DOCKER],
         timeout: Duration::from_hours(2),
         // `BUG_IMAGES` is a store with the substitutes of examples/databases/bugs/images.py.
+        // `jetstream` uses the image, because Debian 12's nats-server has no `sync_interval`.
         command: r#"
             if [ -n "${BUG_IMAGES:-}" ]; then export SQUALL_IMAGES=$BUG_IMAGES; else unset SQUALL_ENGINES SQUALL_PULL; fi
             /usr/bin/python3 examples/databases/bugs/run.py replay
-            "$SQUALL" sweep --table examples/databases/jetstream --base --columns requests"#,
+            "$SQUALL" sweep --table examples/databases/jetstream --use nats=image --base --columns requests"#,
     },
     Check {
         name: "mutations",
