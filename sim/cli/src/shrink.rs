@@ -180,7 +180,9 @@ pub(crate) fn minimize<'a>(
     }
     if !shrunk.statistics.is_finished && !shrunk.statistics.is_stalled {
         let option = if stop.is_some() { "--max-time" } else { "--max-runs" };
-        print_stderr(format_args!("stopped at the limit; increase `{option}` to shrink further"));
+        print_stderr(format_args!(
+            "stopped at the limit; to shrink further, run `squall shrink` with a higher `{option}`"
+        ));
     }
     // The original run preceded the file, which can change its trace.
     let mut may_differ = result.trace_hash == first.trace_hash;

@@ -66,7 +66,8 @@ pub(crate) struct SweepArgs {
     /// Stop at the first failure or simulator error
     #[arg(long)]
     pub(crate) until_failure: bool,
-    /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first
+    /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first.
+    /// Takes up to about 20 minutes per failure, in addition to `--max-time`
     #[arg(long)]
     pub(crate) shrink: bool,
     /// Find the distinct calls in a run without faults, and make each fail: lose its request or
