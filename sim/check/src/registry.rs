@@ -110,7 +110,7 @@ impl InvariantRegistry {
             self.0.iter().map(|it| it.name).filter(|name| has_prefix || !name.contains('/'));
         let help = match names.first().and_then(|name| nearest(name, known)) {
             _ if names.contains(&"reaches") => {
-                "it was removed; write `negative_control: [SERVICE]` at the top level".to_owned()
+                "it was removed; delete it. The report lists the services without traffic".to_owned()
             }
             Some(name) => format!("did you mean `{name}`?"),
             None => {

@@ -20,9 +20,14 @@ pub(crate) fn read(file: &Path, reader: &Invocation) -> Result<RunRecord, Comman
         .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
         .and_then(check_times);
     let mut record: RunRecord = record.map_err(|error| {
-        let file = file.display();
+        let help = if is_single_run(file) {
+            "if another version of Squall wrote it, record the run again"
+        } else {
+            "`squall run FILE --record run.json` writes one"
+        };
         bad_input(format_args!(
-            "{file}: cannot read the record: {error}\n  help: `squall run FILE --record run.json` writes one"
+            "{}: cannot read the record: {error}\n  help: {help}",
+            file.display()
         ))
     })?;
     Secrets::default().mask(&mut record);

@@ -26,7 +26,7 @@ use crate::{files, origin, output, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES, mut_arg("file", |arg| arg.help("The scenario file, or a record from `squall run --record`")))]
+#[command(after_help = EXAMPLES, mut_arg("file", |arg| arg.help("The scenario file, a record from `squall run --record`, or results from `squall sweep --output`")))]
 pub(crate) struct WhyArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,

@@ -155,8 +155,8 @@ fn check_is_default_scenario(scenario: &Scenario, selection: &Selection) -> Resu
     }
     let file = &scenario.file;
     let message = format!("`--request` generates a scenario, so it cannot be used with {file}");
-    let help = "name the Compose file or the manifests instead: `squall run compose.yaml --request …`. \
+    let help = "name the Compose file or the manifests instead: `squall run COMPOSE_FILE --request …`. \
                 To keep your scenario, copy the clients and invariants from \
-                `squall init compose.yaml --request … --output -` into it";
+                `squall init COMPOSE_FILE --request … --output -` into it";
     Err(Diagnostic::new(message).help(help))
 }

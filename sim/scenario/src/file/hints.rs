@@ -70,12 +70,8 @@ impl SchemaKeys {
     /// Returns better help for an unknown key than the spelling suggestion `similar`, if there is any.
     fn help_for_key(&self, path: &str, similar: Option<&str>) -> Option<String> {
         let (section, key) = path.rsplit_once('.').unwrap_or(("", path));
-        let synonym = SYNONYMS.iter().find(|(sections, keys, _)| {
-            sections.split(' ').any(|it| is_match(it, section))
-                && keys.split(' ').any(|it| it == key)
-        });
-        if let Some((_, _, help)) = synonym {
-            return Some((*help).to_owned());
+        if let Some(help) = help_for_synonym(section, key) {
+            return Some(help.to_owned());
         }
         if section == "phases.expect" && key.parse::<LatencyPercentile>().is_ok() {
             return Some(format!("write `latency: {{{key}: < 200ms}}`"));
@@ -131,8 +127,17 @@ fn help_for_value(path: &str, value: &str) -> Option<&'static str> {
     match path {
         "phases.expect.failed" if value.contains('%') => Some(tables::ERROR_RATE),
         "phases.steps" if value.contains(' ') => Some("write a mapping, such as `- kill: SERVICE`"),
+        "phases.steps" => help_for_synonym(path, value),
         _ => None,
     }
+}
+
+/// Returns help for a key of another tool or an earlier version.
+fn help_for_synonym(section: &str, key: &str) -> Option<&'static str> {
+    let row = SYNONYMS.iter().find(|(sections, keys, _)| {
+        sections.split(' ').any(|it| is_match(it, section)) && keys.split(' ').any(|it| it == key)
+    });
+    row.map(|(_, _, help)| *help)
 }
 
 /// Removes a plural ending, so that `retry` and `retries` are equal.
