@@ -128,6 +128,8 @@ def in_squall(name):
     scenario = {
         "scenario": name,
         "system": {"compose": write_compose(name, "compose.yaml").name},
+        # The negative control is a second run, in which the client polls for minutes. Docker has only one run.
+        "negative_control": [],
         "phases": [
             {"phase": "write", "workload": first | {"name": "write"}},
             {"phase": "restart", "workload": second | {"name": "read"}, "steps": [{"kill": "server", "for": "1ms"}]},
