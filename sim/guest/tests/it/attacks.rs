@@ -15,8 +15,7 @@ use squall_guest::settings::GuestLimits;
 use tempfile::TempDir;
 
 use crate::harness::{
-    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, assert_logged, is_logged,
-    run_for,
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, assert_logged, run_for,
 };
 
 /// A home directory that contains a project and unrelated private files.
@@ -98,6 +97,8 @@ fn guest_symlinks_cannot_redirect_writes_to_local_files() {
 #[test]
 #[needs(GUESTS, PYTHON)]
 fn i386_and_x32_syscalls_are_denied_and_logged() {
+    use crate::harness::is_logged;
+
     let home = Home::new();
     let script = include_str!("attacks/attacks.py");
     let command = ["python3", "-u", "-c", script, "", "0", "0", "other_architectures"];
