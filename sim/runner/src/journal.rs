@@ -180,11 +180,12 @@ impl Journal {
         RunRecord { events: events.clone(), changes: changes.clone(), ..RunRecord::default() }
     }
 
-    /// Returns a host's last log lines, and the error with which its process exited.
+    /// Returns a host's last non-blank log lines, and the error with which its process exited.
     pub fn last_output(&self, host: &str) -> String {
         let inner = self.0.lock();
         let lines = inner.log.output().rev();
-        let mut lines = lines.filter(|line| line.host.as_str() == host).peekable();
+        let lines = lines.filter(|line| line.host.as_str() == host);
+        let mut lines = lines.filter(|line| !line.text.trim().is_empty()).peekable();
         let end_us = lines.peek().map_or(0, |line| line.at_us);
         let lines = lines.take_while(|line| line.at_us + LAST_LINES_WINDOW_US > end_us);
         let mut last: Vec<&str> = lines.take(LAST_LINES).map(|line| &*line.text).collect();
@@ -262,6 +263,15 @@ mod tests {
         assert_eq!(log.lines.len(), 2);
         assert_eq!(events.len(), 1);
         assert_eq!((events[0].at_us, events[0].event.cause()), (1_500_000, Cause::Note));
+    }
+
+    #[test]
+    fn last_output_omits_blank_lines() {
+        let journal = Journal::new();
+        for line in ["no such table", "", "exiting", " "] {
+            journal.record_line(Duration::ZERO, "api", line);
+        }
+        assert_eq!(journal.last_output("api"), "no such table; exiting");
     }
 
     #[test]
