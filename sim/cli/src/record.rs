@@ -20,10 +20,12 @@ pub(crate) fn read(file: &Path, reader: &Invocation) -> Result<RunRecord, Comman
         .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
         .and_then(check_times);
     let mut record: RunRecord = record.map_err(|error| {
-        let help = if is_single_run(file) {
-            "if another version of Squall wrote it, record the run again"
-        } else {
+        let help = if !is_single_run(file) {
             "`squall run FILE --record run.json` writes one"
+        } else if error.kind() == io::ErrorKind::UnexpectedEof {
+            "the file is truncated; record the run again"
+        } else {
+            "if another version of Squall wrote it, record the run again"
         };
         bad_input(format_args!(
             "{}: cannot read the record: {error}\n  help: {help}",

@@ -67,10 +67,3 @@ fn history_renders_text_and_svg_diagrams() {
     let parts = ["this format is not a diagram"];
     expect_error(&directory, "report run.json --history edn --around 1s", &parts);
 }
-
-#[test]
-fn record_in_another_format_is_rejected_with_help() {
-    let old = RECORD.replace("refused", "unknown");
-    let directory = directory_with("history-old", &[("run.json", &old)]);
-    expect_error(&directory, "report run.json", &["another version of Squall"]);
-}

@@ -1,6 +1,6 @@
 //! Tests that `squall report` and `squall run` write the same report files.
 
-use crate::common::{expect_error, expect_status, out, read, squall, write};
+use crate::common::{directory_with, expect_error, expect_status, out, read, squall, write};
 use crate::files::{SCENARIO, system};
 
 #[test]
@@ -32,4 +32,12 @@ fn report_command_reproduces_the_output_of_a_run_from_its_saved_record() {
 
     let parts = ["no/such/run.html: cannot write"];
     expect_error(&directory, "report run.json --html no/such/run.html", &parts);
+}
+
+#[test]
+fn unreadable_record_is_rejected_with_help() {
+    let files = [("old.json", r#"{"summary": {}}"#), ("truncated.json", r#"{"summary": {"#)];
+    let directory = directory_with("report-unreadable", &files);
+    expect_error(&directory, "report old.json", &["another version of Squall"]);
+    expect_error(&directory, "report truncated.json", &["the file is truncated"]);
 }
