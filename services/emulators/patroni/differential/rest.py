@@ -4,6 +4,7 @@ import base64
 import http.client
 import json
 import sys
+import time
 
 PORT = int(sys.argv[1])
 MEMBERS = {"pg0": PORT + 2, "pg1": PORT + 3}
@@ -82,5 +83,10 @@ report("pg0", "POST", "/switchover", {"leader": "pg0", "candidate": "pg7"}, LOGI
 report("pg0", "POST", "/failover", {"leader": "pg0"}, LOGIN)
 report("pg0", "POST", "/failover", {"candidate": "pg7"}, LOGIN)
 report("pg1", "POST", "/switchover", {"leader": "pg0", "candidate": "pg1"}, LOGIN)
-report("pg1", "GET", "/primary")
+# The switchover returns once pg1 has the leader key, possibly before promotion. The history is written after promotion.
+for _ in range(30):
+    if request("pg1", "GET", "/history")[2].startswith("[["):
+        break
+    time.sleep(1)
+report("pg1", "GET", "/primary", alone=True)  # the body depends on whether pg0 is already streaming
 report("pg1", "GET", "/history")
