@@ -83,10 +83,15 @@ report("pg0", "POST", "/switchover", {"leader": "pg0", "candidate": "pg7"}, LOGI
 report("pg0", "POST", "/failover", {"leader": "pg0"}, LOGIN)
 report("pg0", "POST", "/failover", {"candidate": "pg7"}, LOGIN)
 report("pg1", "POST", "/switchover", {"leader": "pg0", "candidate": "pg1"}, LOGIN)
-# The switchover returns once pg1 has the leader key, possibly before promotion. The history is written after promotion.
+# The switchover returns once pg1 has the leader key, possibly before promotion.
+# Wait until pg1 has written the `history` key and pg0 is streaming from pg1.
 for _ in range(30):
-    if request("pg1", "GET", "/history")[2].startswith("[["):
+    is_promoted = request("pg1", "GET", "/history")[2].startswith("[[")
+    status, kind, text = request("pg1", "GET", "/primary")
+    if is_promoted and '"streaming"' in text:
         break
     time.sleep(1)
-report("pg1", "GET", "/primary", alone=True)  # the body depends on whether pg0 is already streaming
+else:
+    sys.exit(f"timed out waiting for promotion and streaming replication: {text}")
+print("pg1 GET /primary", status, kind, shape(json.loads(text)))
 report("pg1", "GET", "/history")
