@@ -182,7 +182,8 @@ pub struct Phase {
     pub latency_ms: Option<Latency>,
     /// The longest time from sending a request to its response or failure.
     pub max_latency_ms: f64,
-    /// The longest interval without a successful response, or `None` if no request was sent.
+    /// The longest time that one client went without a successful response after sending a request,
+    /// or `None` if no request was pending.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_outage_ms: Option<f64>,
     /// Results of this phase's expectations.

@@ -1,6 +1,7 @@
 //! Computes the metrics of a phase and checks them against the scenario's expectations.
 
 pub(crate) mod names;
+mod outage;
 mod sequence;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,8 @@ use squall_scenario::file::{
     ExpectedQuantity, PhaseExpectation, RequestRun, ScenarioPhase, ServingLayer, texts,
 };
 use squall_scenario::units::Comparison;
+
+use self::outage::Outage;
 
 /// Returns true if the pattern `expected` matches `name`, or the pod with this name or hostname, or
 /// that pod's workload.
@@ -35,8 +38,11 @@ pub(crate) fn check_phase(
 ) -> record::Phase {
     let indices = &Vec::from_iter(counted);
     let records = &Vec::from_iter(indices.iter().map(|index| &all[*index]));
+    let outage = outage::longest(micros(from), micros(to), records, all);
     let mut checked = metrics(phase, from, to, records);
-    let data = PhaseData { metrics: &checked, records, indices, pods, from };
+    checked.longest_outage_ms = outage.map(|outage| outage.duration_us as f64 / 1e3);
+
+    let data = PhaseData { metrics: &checked, records, indices, pods, from, outage };
     let expectations = phase.expect.iter().map(|one| data.check(one));
     checked.expectations = expectations.collect();
     checked
@@ -80,7 +86,6 @@ fn metrics(
     let by_status = by_outcome.iter();
     let requests = records.len() as u64;
     let max_latency_us = records.iter().map(|s| s.latency_us).max().unwrap_or(0);
-    let outage_ms = outage_us(from, to, records) as f64 / 1e3;
     record::Phase {
         name: phase.name.value.clone(),
         from_ms: millis(from),
@@ -93,7 +98,6 @@ fn metrics(
         by_database,
         latency_ms: latency(latencies_us),
         max_latency_ms: max_latency_us as f64 / 1e3,
-        longest_outage_ms: (requests > 0).then_some(outage_ms),
         ..record::Phase::default()
     }
 }
@@ -106,6 +110,7 @@ struct PhaseData<'a> {
     indices: &'a [usize],
     pods: &'a Pods<'a>,
     from: Duration,
+    outage: Option<Outage<'a>>,
 }
 
 impl PhaseData<'_> {
@@ -191,7 +196,13 @@ impl PhaseData<'_> {
             ExpectedQuantity::MaxLatency(expected) => {
                 time(expected, shown.then_some(metrics.max_latency_ms))
             }
-            ExpectedQuantity::LongestOutage(expected) => time(expected, metrics.longest_outage_ms),
+            ExpectedQuantity::LongestOutage(expected) => {
+                let (expected, mut actual, passed) = time(expected, metrics.longest_outage_ms);
+                if let Some(outage) = self.outage {
+                    actual.push_str(&format!(" ({})", outage.client));
+                }
+                (expected, actual, passed)
+            }
             ExpectedQuantity::Latency(which, expected) => {
                 // Latency is meaningless if every request failed.
                 let answered = self.records.iter().filter(|one| is_answered(one) && metrics.ok > 0);
@@ -342,20 +353,6 @@ fn latency(mut latencies_us: Vec<u64>) -> Option<Latency> {
         p99: ms(latencies_us[rank(99)]),
         max: ms(last),
     })
-}
-
-/// Returns the longest interval without a successful response. Responses that arrive after the end
-/// of the phase also bound the last interval.
-fn outage_us(from: Duration, to: Duration, records: &[&RequestRecord]) -> u64 {
-    let mut responses_us: Vec<u64> =
-        records.iter().filter(|s| s.is_ok()).map(|s| s.ended_us()).collect();
-    responses_us.sort_unstable();
-    let (mut longest, mut last) = (0, micros(from));
-    for response_us in responses_us {
-        longest = longest.max(response_us.saturating_sub(last));
-        last = response_us;
-    }
-    longest.max(micros(to).saturating_sub(last))
 }
 
 #[cfg(test)]

@@ -44,7 +44,8 @@ impl Phase<'_> {
         self.expect(condition, QuantityKind::Time, ExpectedQuantity::MaxLatency)
     }
 
-    /// Expects the longest interval without a successful response to meet `condition`: `< 3s`.
+    /// Expects the longest time from a client's request to that client's next successful response to
+    /// meet `condition`: `< 3s`.
     #[track_caller]
     pub fn longest_outage(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Time, ExpectedQuantity::LongestOutage)

@@ -167,7 +167,7 @@ keys! {
     sequence: NonEmptyList<RequestRun>, |runs| vec![(0, ExpectedQuantity::Sequence(runs.0))];
     /// Longest time from sending a request to its response or failure: `< 1s`.
     max_latency: TimeIs, |is| vec![(0, ExpectedQuantity::MaxLatency(is.0))];
-    /// Longest interval without a successful response: `< 5s`.
+    /// Longest time from a client's request to that client's next successful response: `< 5s`.
     longest_outage: TimeIs, |is| vec![(0, ExpectedQuantity::LongestOutage(is.0))];
     /// Latency percentiles of the requests that got a response: `{p50: < 5ms, p99.9: < 1s, max:
     /// 2s}`. A single condition applies to `max`.

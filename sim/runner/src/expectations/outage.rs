@@ -1,0 +1,107 @@
+//! The longest outage of a phase.
+//!
+//! An outage of a client lasts from the first request that it has pending after a successful
+//! response until its next successful response. Clients are independent, so that readers do not
+//! hide an outage of the writers. The time in which a client only waits to send is not an outage.
+
+use std::collections::BTreeMap;
+
+use squall_record::RequestRecord;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Outage<'a> {
+    pub(super) client: &'a str,
+    pub(super) duration_us: u64,
+}
+
+/// Returns the longest outage of any client in a phase, or `None` if no request was pending in it.
+///
+/// `counted` are the requests of the phase, and `all` those of the run. An outage begins no
+/// earlier than the phase. If no request of the phase ends it, it lasts until the end of the phase.
+pub(super) fn longest<'a>(
+    from_us: u64,
+    to_us: u64,
+    counted: &[&'a RequestRecord],
+    all: &'a [RequestRecord],
+) -> Option<Outage<'a>> {
+    let pending = all.iter().filter(|it| it.sent_us < from_us && it.ended_us() > from_us);
+    let mut by_client: BTreeMap<&str, Vec<&RequestRecord>> = BTreeMap::new();
+    for request in pending.chain(counted.iter().copied()) {
+        by_client.entry(request.client.as_str()).or_default().push(request);
+    }
+
+    let outages = by_client.into_iter().map(|(client, requests)| Outage {
+        client,
+        duration_us: longest_of_client_us(from_us, to_us, requests),
+    });
+    outages.max_by_key(|outage| outage.duration_us)
+}
+
+fn longest_of_client_us(from_us: u64, to_us: u64, mut requests: Vec<&RequestRecord>) -> u64 {
+    requests.sort_by_key(|request| request.ended_us());
+
+    // The outages are visited from last to first. `first_sent_us` is the earliest send time of
+    // the requests that end after the current one.
+    let mut longest_us = 0;
+    let mut end_us = to_us;
+    let mut first_sent_us = u64::MAX;
+    for request in requests.iter().rev() {
+        if request.is_ok() {
+            let start_us = first_sent_us.max(request.ended_us());
+            longest_us = longest_us.max(end_us.saturating_sub(start_us));
+            end_us = request.ended_us();
+        }
+        first_sent_us = first_sent_us.min(request.sent_us);
+    }
+
+    longest_us.max(end_us.saturating_sub(first_sent_us.max(from_us)))
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_record::HttpResult;
+
+    use super::*;
+
+    /// Returns the longest outage between 100 and 200 µs. A request is its client, send time,
+    /// latency and status.
+    fn outage(requests: &[(&str, u64, u64, u16)]) -> Option<(String, u64)> {
+        let all = Vec::from_iter(requests.iter().map(|&(client, sent_us, latency_us, status)| {
+            RequestRecord::new(client.into(), sent_us, latency_us, HttpResult::Status(status))
+        }));
+        let counted = Vec::from_iter(all.iter().filter(|request| request.sent_us >= 100));
+        longest(100, 200, &counted, &all).map(|it| (it.client.to_owned(), it.duration_us))
+    }
+
+    #[test]
+    fn readers_do_not_hide_an_outage_of_the_writers() {
+        let mut requests = Vec::from_iter((100..200).map(|sent_us| ("reads", sent_us, 1, 200)));
+        requests.extend([
+            ("writes", 110, 1, 500),
+            ("writes", 140, 1, 500),
+            ("writes", 170, 2, 200),
+        ]);
+        assert_eq!(outage(&requests), Some(("writes".into(), 62)));
+    }
+
+    #[test]
+    fn idle_time_is_not_an_outage() {
+        assert_eq!(outage(&[("a", 130, 1, 200), ("a", 160, 3, 200)]), Some(("a".into(), 3)));
+        assert_eq!(outage(&[("a", 50, 1, 500)]), None);
+    }
+
+    #[test]
+    fn outage_without_a_later_success_lasts_until_the_end_of_the_phase() {
+        assert_eq!(outage(&[("a", 100, 1, 200), ("a", 120, 1, 500)]), Some(("a".into(), 80)));
+    }
+
+    #[test]
+    fn success_of_a_concurrent_request_ends_an_outage() {
+        assert_eq!(outage(&[("a", 100, 50, 200), ("a", 110, 10, 200)]), Some(("a".into(), 30)));
+    }
+
+    #[test]
+    fn request_of_an_earlier_phase_counts_while_it_is_pending() {
+        assert_eq!(outage(&[("a", 90, 200, 504), ("b", 100, 1, 200)]), Some(("a".into(), 100)));
+    }
+}
