@@ -1,92 +1,102 @@
-//! Partitions the shop from its database for 2 s, using turmoil's network and Squall's emulators.
+//! Runs SplitDim's ledger and store on turmoil hosts, under a partition and a crash.
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 
-use squall_turmoil::HostProgram;
+use bytes::Bytes;
+use futures::future::join_all;
+use http::{Request, Response};
+use serde_json::{Value, json};
+use squall_clients::http::{Error, call};
+use squall_turmoil::{HostProgram, net};
 use tokio::time::sleep;
-use turmoil::net::TcpStream;
-use turmoil_example::{etcd, postgres, sell};
+use turmoil::Sim;
 
-#[derive(Debug, PartialEq)]
-struct Outcome {
-    /// Number of orders stored during the partition.
-    meanwhile: i64,
-    /// All stored orders, as (ID, price).
-    orders: Vec<(i32, i32)>,
-    /// Simulated time at which the shop had caught up after the partition.
-    caught_up: Duration,
-}
+const USERS: u32 = 8;
 
-fn simulate(seed: u64) -> Outcome {
-    let db = HostProgram::new(squall_postgres::load).env("POSTGRES_PASSWORD", "secret");
-    let urls =
-        ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd:2379"];
-    let member = HostProgram::new(squall_etcd::load).args(urls);
+/// When the users send their last transfers. All faults have ended by then.
+const LOAD_END: Duration = Duration::from_secs(12);
 
-    let mut sim = turmoil::Builder::new()
-        .rng_seed(seed)
-        .max_message_latency(Duration::from_millis(10))
-        .simulation_duration(Duration::from_secs(20))
-        .build();
-    sim.host("db", db.software());
-    sim.host("etcd", member.software());
-    sim.host("shop", || async {
-        sell(TcpStream::connect).await;
-        Ok(())
-    });
-
-    let (sender, receiver) = std::sync::mpsc::channel();
-    sim.client("owner", async move {
-        let db = loop {
-            match postgres(&TcpStream::connect).await {
-                Ok(db) => break db,
-                Err(_) => sleep(Duration::from_millis(100)).await,
-            }
-        };
-        db.batch_execute("CREATE TABLE orders (id int PRIMARY KEY, price int)").await?;
-        let mut etcd = etcd(TcpStream::connect).await.unwrap();
-        etcd.put("price", "10", None).await?;
-        let sold = async || {
-            let row = db.query_one("SELECT count(*) FROM orders", &[]).await;
-            row.unwrap().get::<_, i64>(0)
-        };
-        let until_sold = async |orders| {
-            while sold().await < orders {
-                sleep(Duration::from_millis(10)).await;
-            }
-            turmoil::sim_elapsed().unwrap()
-        };
-
-        until_sold(10).await;
-        turmoil::partition("shop", "db");
-        let before = sold().await;
-        etcd.put("price", "12", None).await?;
-        sleep(Duration::from_secs(2)).await;
-        let meanwhile = sold().await - before;
-        turmoil::repair("shop", "db");
-        let caught_up = until_sold(40).await;
-
-        let rows = db.query("SELECT id, price FROM orders ORDER BY id", &[]);
-        let orders = rows.await?.into_iter().map(|row| (row.get(0), row.get(1)));
-        let orders = orders.collect();
-        sender.send(Outcome { meanwhile, orders, caught_up })?;
-        Ok(())
-    });
-    sim.run().unwrap();
-    receiver.recv().unwrap()
+#[test]
+fn splitdim_with_retried_writes_breaks_the_zero_sum() {
+    let balances = simulate("resilientkvstore");
+    assert_ne!(balances.iter().sum::<i64>(), 0, "{balances:?}");
 }
 
 #[test]
-fn no_order_is_lost_during_database_partition() {
-    let outcome = simulate(7);
-    assert_eq!(outcome.meanwhile, 0);
-    let orders = &outcome.orders;
-    let expected: Vec<i32> = (1..=orders.len() as i32).collect();
-    let ids: Vec<i32> = orders.iter().map(|order| order.0).collect();
-    assert_eq!(ids, expected);
-    assert_eq!((orders[0].1, orders[39].1), (10, 12));
+fn splitdim_with_transactions_keeps_the_zero_sum() {
+    let balances = simulate("transactionalkvstore");
+    assert_eq!(balances.iter().sum::<i64>(), 0, "{balances:?}");
+}
 
-    assert_eq!(outcome, simulate(7), "the same seed must give the same outcome");
-    assert_ne!(outcome.caught_up, simulate(8).caught_up);
+/// Returns the final balances of a ledger with this `KVSTORE_MODE`.
+fn simulate(mode: &str) -> Vec<i64> {
+    let store = HostProgram::new(squall_kvstore::load);
+    let ledger = HostProgram::new(squall_splitdim::load)
+        .env("KVSTORE_MODE", mode)
+        .env("KVSTORE_ADDR", "store:8081");
+
+    let mut sim = turmoil::Builder::new()
+        .rng_seed(1)
+        .max_message_latency(Duration::from_millis(10))
+        .simulation_duration(Duration::from_secs(60))
+        .build();
+    sim.host("store", store.software());
+    sim.host("ledger", ledger.software());
+
+    let (sender, receiver) = std::sync::mpsc::channel();
+    sim.client("users", async move {
+        join_all((0..USERS).map(send_transfers)).await;
+        Ok(sender.send(read_balances().await)?)
+    });
+
+    run_until(&mut sim, 1);
+    sim.partition("ledger", "store");
+    run_until(&mut sim, 2);
+    sim.repair("ledger", "store");
+    run_until(&mut sim, 6);
+    sim.crash("store");
+    run_until(&mut sim, 7);
+    sim.bounce("store");
+    sim.run().unwrap();
+
+    receiver.recv().unwrap()
+}
+
+fn run_until(sim: &mut Sim<'_>, time_s: u64) {
+    while sim.elapsed() < Duration::from_secs(time_s) {
+        sim.step().unwrap();
+    }
+}
+
+/// Sends transfers between two accounts until [`LOAD_END`]. The last one must succeed.
+async fn send_transfers(user: u32) {
+    // With powers of ten, the errors of different users do not cancel each other out.
+    let amount = 10_i64.pow(user);
+    let body =
+        json!({"sender": format!("a{user}"), "receiver": format!("b{user}"), "amount": amount});
+
+    loop {
+        sleep(Duration::from_millis(10)).await;
+        let request = Request::post("http://ledger:8080/api/transfer")
+            .header("content-type", "application/json")
+            .body(body.to_string().into());
+        let response = send(request.unwrap()).await;
+        if turmoil::elapsed() >= LOAD_END {
+            return assert_eq!(response.unwrap().status(), 200);
+        }
+    }
+}
+
+async fn read_balances() -> Vec<i64> {
+    let request = Request::get("http://ledger:8080/api/accounts").body(Bytes::new());
+    let response = send(request.unwrap()).await.unwrap();
+    let accounts: Vec<Value> = serde_json::from_slice(response.body()).unwrap();
+    assert_eq!(accounts.len(), 2 * USERS as usize);
+
+    accounts.iter().map(|account| account["balance"].as_i64().unwrap()).collect()
+}
+
+async fn send(request: Request<Bytes>) -> Result<Response<Bytes>, Error> {
+    call(&net(), request, 64 * 1024, Duration::from_secs(30)).await
 }

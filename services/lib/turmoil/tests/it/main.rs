@@ -1,10 +1,11 @@
-//! Tests programs on turmoil hosts: sockets, files, an emulator and configuration errors.
+//! Tests programs on turmoil hosts: sockets, files, emulators and configuration errors.
 #![allow(clippy::unwrap_used)]
 
 use std::io::ErrorKind;
 use std::time::Duration;
 
 use bytes::Bytes;
+use squall_clients::postgres::Session;
 use squall_host::{Diagnostic, Host, ProcessSpec, Program, ProgramInfo};
 use squall_turmoil::{HostProgram, net};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -85,6 +86,21 @@ fn nginx_emulator_proxies_a_request_inside_a_turmoil_simulation() {
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await?;
         assert!(answer.starts_with("HTTP/1.1 200 OK") && answer.ends_with("hello"));
+        Ok(())
+    });
+    sim.run().unwrap();
+}
+
+#[test]
+fn postgres_emulator_answers_a_query_inside_a_turmoil_simulation() {
+    let postgres = HostProgram::new(squall_postgres::load).env("POSTGRES_PASSWORD", "secret");
+    let mut sim = simulation(IpVersion::V4);
+    sim.host("db", postgres.software());
+    sim.client("client", async {
+        tokio::time::sleep(Duration::from_secs(3)).await; // initdb
+        let login = "user=postgres password=secret".parse()?;
+        let session = Session::open(&net(), "db", 5432, &login).await?;
+        assert_eq!(session.query_one("SELECT 1 + 1", &[]).await?.get::<_, i32>(0), 2);
         Ok(())
     });
     sim.run().unwrap();
