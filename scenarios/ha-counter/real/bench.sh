@@ -82,7 +82,7 @@ failed=0
 date -u +'%F %H:%M UTC, '"$(nproc) CPUs, etcd $(etcd --version | awk 'NR == 1 { print $3 }'), hey -n $requests"
 row what members clients a_second original note
 for count in 1 3; do
-  # The original's results with three clients, by cluster size (SYSTEMS.md 3.3).
+  # The original's results with three clients, by cluster size. They were measured on another machine.
   if [ $count = 1 ]; then was=(14067 4524 2765 174 -); else was=(15142 4458 2203 114 30); fi
   start_etcd $count
   start_counter coalesced

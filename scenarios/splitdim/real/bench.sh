@@ -18,8 +18,8 @@
 #   SQUALL_SERVICE, TRANSFERS  paths of the binaries
 #
 # Exit status: 0 balances correct, 1 balances wrong, 2 inconclusive (missing prerequisite).
-# Throughput depends on the machine, so it is printed but not checked. The original's results are from
-# SYSTEMS.md 3.1; its store does not sync its log and loses updates.
+# Throughput depends on the machine, so it is printed but not checked. The original's results were measured
+# on another machine; its store does not sync its log and loses updates.
 set -uo pipefail
 
 # shellcheck source=common.sh

@@ -1,5 +1,4 @@
-//! HTTP routes and responses. They match the reference system (SYSTEMS.md 2.4) and accept any
-//! method.
+//! HTTP routes and responses. They match those of the original service, and accept any method.
 //!
 //! The status of `/increment` gives the outcome: 200 applied; 422 and 503 definitely not applied;
 //! 504 and 500 indeterminate. Failed reads return the original service's 500 and error text.

@@ -1,4 +1,4 @@
-//! HTTP routes (the original's SYSTEMS.md 1.3, 7). Paths are case-insensitive.
+//! The HTTP routes of the original service. Paths are case-insensitive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
