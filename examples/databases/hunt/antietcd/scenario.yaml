@@ -7,5 +7,5 @@ workload: {generate: linearizable, client: python3 /client.py, service: client, 
 explore: {model: [crash, network]}
 variants:
   set: {workload: {generate: set}}
-  power-loss: {workload: {generate: set}, explore: {model: [crash, network, power_loss]}} # Finds the bug of BUG-2.md.
+  power-loss: {workload: {generate: set}, explore: {model: [crash, network, power_loss]}} # Finds the bug of BUG-2.md with --explore --seed 21038.
   range-reads: {system: {override: {services: {client: {environment: {READS: range}}}}}} # Finds the bug of BUG.md.
