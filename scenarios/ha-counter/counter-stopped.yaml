@@ -29,6 +29,8 @@ phases:
     steps:
       - {at: 3s, stop: counter1, for: 4s}
       - {at: 9s, stop: counter2, for: 4s}
+    expect:
+      success: 100%
 
   - phase: quiet
     for: 8s

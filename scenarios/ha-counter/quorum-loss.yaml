@@ -53,6 +53,10 @@ variants:
     system: {environment: {INCREMENT_MODE: cas}}
   lock:
     system: {environment: {INCREMENT_MODE: lock}}
+    # 6 s without a quorum, an election (2 s), and the lease of an abandoned lock key. The new leader renews that lease
+    # for its TTL (5 s) plus the election timeout (1 s), and checks for expiry every 500 ms.
+    phases: {increments: {expect: {longest_outage: < 14.5s}}}
   lock-early-release:
     system: {environment: {INCREMENT_MODE: lock-early-release}}
-    expected: {failures: [linearizable, counter]}
+    # An abandoned lock key blocks all increments until its lease expires, after 60 s.
+    expected: {failures: [linearizable, counter, longest outage in "increments"]}

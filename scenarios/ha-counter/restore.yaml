@@ -1,7 +1,8 @@
 scenario: restore
 description: >
   The NFS option of the original exercise. With the load off, etcd is scaled to zero and the leader saves a snapshot to
-  a shared volume. etcd then restarts with empty disks, restores the snapshot, and the count continues.
+  a shared volume. Without etcd, the counters become unready. etcd then restarts with empty disks, restores the
+  snapshot, and the count continues.
 
 system:
   kubernetes: [k8s/etcd-nfs.yaml, k8s/counter.yaml]
@@ -31,11 +32,19 @@ phases:
     expect:
       success: 100%
 
+  # A counter is unready after three failed probes, 15 s apart.
   - phase: etcd is stopped
-    for: 20s
+    for: 60s
     load: off
     steps:
       - {at: 2s, scale: {etcd: 0}}
+
+  # /static does not use etcd. It fails because the Service has no ready endpoints.
+  - phase: the counters are unready
+    for: 5s
+    load: {static: on}
+    expect:
+      success: 0%
 
   - phase: etcd restarts empty
     for: 40s

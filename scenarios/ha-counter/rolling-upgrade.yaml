@@ -33,11 +33,14 @@ phases:
     wait: {rollout: counter-deployment, within: 180s}
     steps:
       - {set_image: {counter-deployment: 'localhost/counter:v2.0'}}
+    # Both old and new pods serve requests.
+    expect: {distinct_backends: '> 3'}
 
   - phase: back to v1.0
     wait: {rollout: counter-deployment, within: 180s}
     steps:
       - {set_image: {counter-deployment: 'localhost/counter:v1.0'}}
+    expect: {distinct_backends: '> 3'}
 
   - phase: quiet
     for: 5s

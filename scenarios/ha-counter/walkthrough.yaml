@@ -1,7 +1,7 @@
 scenario: walkthrough
 description: >
   The steps of the original exercise on Kubernetes: deploy the system, then check that all three pods respond on port
-  30180 and that the increments are consecutive.
+  30180, that etcd has three members, and that the increments are consecutive.
 
 system:
   kubernetes: [k8s/etcd.yaml, k8s/counter.yaml]
@@ -11,6 +11,7 @@ seed: 1
 
 clients:
   - {name: static, get: 'http://localhost:30180/static', think_time: 500ms, backend: $.pod}
+  - {name: health, get: 'http://localhost:30180/healthz', think_time: 1s, value: {matches: 'etcd members = ([0-9]+)'}}
   - name: increments
     post: http://localhost:30180/increment
     no_effect: [400-499, 503]
@@ -24,6 +25,12 @@ phases:
   - phase: endpoints propagate
     for: 2s
     load: off
+
+  - phase: members
+    for: 3s
+    load: {health: on}
+    expect:
+      values: [3]
 
   - phase: requests
     for: 15s

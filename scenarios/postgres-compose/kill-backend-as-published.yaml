@@ -4,6 +4,12 @@ description: >
   request takes about 15 s, because nginx's kernel keeps sending to the stale ARP entry until its probes fail. Each
   later attempt takes 3 s.
 
+# kill-backend.yaml has the same latency limit, and passes. The `latency` expectations match the delays of the exercise.
+expected:
+  failures:
+    - max latency in "the load test runs with one backend"
+    - max latency in "the dead address is tried again"
+
 system:
   compose: docker-compose.yml
   environment: {VARIANT: as-published}
@@ -35,14 +41,16 @@ phases:
     load: on
     expect:
       success: 100%
-      max_latency: 14s..16s
+      max_latency: < 2s
+      latency: {max: 14s..16s}
       only_backends: [backend2]
 
   - phase: the dead address is tried again
     for: 20s
     expect:
       success: 100%
-      max_latency: 3s..3500ms
+      max_latency: < 2s
+      latency: {max: 3s..3500ms}
 
   - phase: the backend is back
     for: 20s

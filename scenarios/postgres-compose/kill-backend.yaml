@@ -46,3 +46,23 @@ invariants:
   - recovers: {within: 15s}
   # nginx skips a failed backend for 10 s (`fail_timeout`), in whole seconds. Round robin is then exact.
   - balanced-after-recovery: {within: 12s, tolerance: 2%}
+
+variants:
+  fixed: {}
+  resolve:
+    description: >
+      nginx re-resolves its upstream names every second. A killed container has no DNS record, so nginx removes it
+      instead of retrying it every 10 s, and adds it again within 2 s of its restart.
+    system: {environment: {VARIANT: fixed-resolve}}
+    phases:
+      one backend:
+        expect:
+          max_latency: < 500ms
+          # After the first 3 s, no request waits for the connect timeout.
+          sequence: [{requests: 150}, {requests: '>= 1', latency: < 100ms}]
+      both again: {expect: {max_latency: < 1s, backends: {backend1: 40%..60%, backend2: 40%..60%}}}
+    invariants:
+      - every-request-answered
+      - no-failed-request
+      - recovers: {within: 5s}
+      - balanced-after-recovery: {within: 3s}

@@ -4,10 +4,10 @@ description: >
   connection attempt blocks for `timeout connect` (10 s) and is then redispatched to the other server. With the load
   test's pause, this explains the 11 s gap between responses in the exercise.
 
-allow_failure:
-  rate: 2%
-  checks: [no-failed-request, success in "a database is killed"]
-  reason: A query that the database is executing at the time of the kill gets a 503.
+# With up to 2% of the seeds, the database is executing a query at the time of the kill, and that request also gets a 503.
+seed: 1
+# kill-follower.yaml passes this check.
+expected: {failures: [max latency in "a database is killed"]}
 
 system:
   compose: docker-compose.yml
@@ -35,7 +35,9 @@ phases:
       - kill: postgres-slave2
     expect:
       success: 100%
-      max_latency: 10s..11s
+      max_latency: < 2s
+      # The delay that the exercise reports.
+      latency: {max: 10s..11s}
       databases: {postgres-slave1: "> 90%"}
 
   - phase: it is back

@@ -1,9 +1,17 @@
 scenario: demo-failover-as-published
 description: >
-  The failover demo with the published configuration. The scenario passes because it expects the failures that the
-  original exercise showed. The restored replica gets traffic late, and the restored backend gets none. Each dead
-  backend address causes one slow request. After the only backend is deleted, every request returns 502, although the
-  rollout succeeds.
+  The failover demo with the published configuration. Each dead backend address causes one slow request, and the
+  restored backend gets no traffic. After the only backend is deleted, every request returns 502, although the rollout
+  succeeds.
+
+# demo-failover.yaml passes these checks. The `sequence` expectations match the symptoms that the exercise reports.
+expected:
+  failures:
+    - max latency in "B"
+    - distinct backends in "B.restore"
+    - max latency in "C.drop"
+    - success in "C.restore"
+    - recovers
 
 system:
   kubernetes: [k8s/base, k8s/as-published]
@@ -46,13 +54,20 @@ phases:
     steps: [{scale: {postgres-replicas: 1}}]
 
   - phase: "A"
-    requests: 20
+    requests: 15
     load: on
     expect:
       success: 100%
       distinct_backends: 2
-      sequence:
-        - {requests: 20, status: 200}
+      status: [200]
+
+  # The last 5 of the demo's 20 requests, after HAProxy has detected the removal.
+  - phase: "A, converged"
+    requests: 5
+    expect:
+      success: 100%
+      status: [200]
+      distinct_databases: 1
 
   - phase: "A.restore, two replicas"
     for: 3s
@@ -83,6 +98,7 @@ phases:
     load: on
     expect:
       success: 100%
+      max_latency: < 1s
       # One request tries the dead address first. The surviving backend serves all of them.
       distinct_backends: 1
       sequence:
@@ -100,8 +116,7 @@ phases:
     load: on
     expect:
       success: 100%
-      # The new backend gets no requests.
-      distinct_backends: 1
+      distinct_backends: 2
 
   - phase: "C, one backend"
     for: 3s
@@ -124,6 +139,7 @@ phases:
     load: on
     steps: [{delete_pod: backend}]
     expect:
+      max_latency: < 1s
       sequence:
         - {requests: 0..3, status: 200}
         - {requests: 1, status: [502, 504], latency: '> 2s'}
@@ -137,15 +153,13 @@ phases:
     requests: 12
     load: on
     expect:
-      success: 0%
+      success: 100%
       sequence:
         - {requests: 12, status: 502}
 
-# The last phase expects that the system does not recover.
-recovery: false
-
 invariants:
   - every-request-answered
+  - recovers: {within: 10s}
 
 variants:
   late:

@@ -44,13 +44,22 @@ phases:
     steps: [{scale: {postgres-replicas: 1}}]
 
   - phase: "A"
-    requests: 20
+    requests: 15
     load: on
     expect:
       success: 100%
       values: [3]
       max_latency: < 1s
       distinct_backends: 2
+
+  # The last 5 of the demo's 20 requests. The removed pod has left the DNS caches of CoreDNS (5 s) and the proxy (1 s).
+  - phase: "A, converged"
+    requests: 5
+    expect:
+      success: 100%
+      values: [3]
+      max_latency: < 1s
+      distinct_databases: 1
 
   - phase: "A.restore, two replicas"
     for: 3s
@@ -72,7 +81,7 @@ phases:
     steps: [{scale: {backend: 1}}]
 
   - phase: "B"
-    requests: 20
+    requests: 15
     load: on
     expect:
       success: 100%
@@ -81,6 +90,14 @@ phases:
       # HAProxy has discovered the second replica 10 s after its restart: 2 s for
       # the base backup, 5 s of CoreDNS cache, and 1 s of HAProxy's own cache.
       distinct_databases: 2
+
+  - phase: "B, converged"
+    requests: 5
+    expect:
+      success: 100%
+      values: [3]
+      max_latency: < 1s
+      distinct_backends: 1
 
   # nginx uses the second backend within 9 s: 2 s of startup, 5 s of CoreDNS cache, 1 s of its own cache.
   - phase: "B.restore, two backends"
@@ -137,11 +154,14 @@ phases:
       success: 100%
       values: [3]
       max_latency: < 1s
+      distinct_backends: 1
+      distinct_databases: 1
       sequence:
         - {requests: 12, status: 200}
 
 invariants:
   - every-request-answered
   - no-empty-success
+  - recovers: {within: 10s}
 
 tolerance: {absolute: 500ms} # for `squall compare`

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the main scenario of each reference system with each emulator replaced in turn by the real program. Fails if a
-# run does not pass.
+# run does not have its expected result.
 #
 # SQUALL is the binary to test (default: target/release/squall).
 set -eu
@@ -8,9 +8,11 @@ cd "$(dirname "$0")/../.."
 squall=${SQUALL:-target/release/squall}
 status=0
 while read -r scenario programs; do
+    # `sweep --table` exits with 0 if a scenario fails as it declares.
+    case $scenario in *-as-published) command='sweep --table --base' ;; *) command=run ;; esac
     for program in $programs; do
         echo "=== $scenario with the real $program"
-        "$squall" run "scenarios/$scenario.yaml" --use "$program=installed" </dev/null || status=1
+        "$squall" $command "scenarios/$scenario.yaml" --use "$program=installed" </dev/null || status=1
     done
 done <<END
 postgres-compose/kill-follower nginx haproxy postgres

@@ -1,4 +1,4 @@
-scenario: loss-25
+scenario: loss
 description: >
   25% of the packets to one database are lost. TCP retransmits them, which adds 1 s for a lost SYN and 200 ms for a lost
   segment. The delay doubles with each further loss.
@@ -22,12 +22,13 @@ phases:
       success: 100%
       max_latency: < 100ms
 
-  - phase: 25 % loss towards one database
+  - phase: loss towards one database
     for: 30s
     steps:
       - loss: {to: postgres-slave2, percent: 25%}
     expect:
       success: ">= 95%"
+      max_latency: "> 200ms"
 
   - phase: recovered
     for: 20s
@@ -39,3 +40,9 @@ phases:
 invariants:
   - every-request-answered
   - recovers: {within: 10s}
+
+variants:
+  quarter: {}
+  half:
+    description: 50% of the packets to one database are lost.
+    phases: {loss towards one database: {steps: [{loss: {to: postgres-slave2, percent: 50%}}]}}

@@ -1,6 +1,6 @@
-scenario: pause-etcd-follower
+scenario: etcd-follower
 description: >
-  An etcd follower is paused for 4 s, while its kernel still acknowledges packets. The other two members keep a quorum.
+  An etcd follower is killed and restarts after 4 s. The other two members keep a quorum.
 
 system:
   compose: docker-compose.yml
@@ -30,7 +30,7 @@ phases:
   - phase: increments
     for: 16s
     steps:
-      - {at: 3s, pause: follower, for: 4s}
+      - {at: 3s, kill: follower, for: 4s}
     expect:
       longest_outage: < 6s
 
@@ -43,3 +43,15 @@ invariants:
   - counter: {max_lag: 0s}
   - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}
+
+variants:
+  kill: {}
+  pause:
+    description: The follower is paused for 4 s, while its kernel still acknowledges packets.
+    phases: {increments: {steps: [{at: 3s, pause: follower, for: 4s}]}}
+  power-off:
+    description: The follower loses power for 4 s, which discards its unsynced data.
+    phases: {increments: {steps: [{at: 3s, power_off: follower, for: 4s}]}}
+  isolate:
+    description: The follower is isolated for 6 s. Its packets are dropped silently.
+    phases: {increments: {steps: [{at: 3s, isolate: follower, for: 6s}]}}
