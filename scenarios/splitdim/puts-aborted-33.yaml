@@ -40,6 +40,10 @@ phases:
   - phase: transfers
     for: 12s
     load: on
+    expect:
+      # Aborted calls are retried, so transfers are slower but succeed.
+      status: {503: < 3%}
+      latency: {p90: '> 50ms'}
 
   - phase: quiet
     for: 20s
@@ -61,6 +65,7 @@ variants:
   local:
     allow_ineffective_faults: false
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
+    phases: {transfers: {expect: null}}
     # This mode does not use the store, so a fault on the store is inconclusive.
     expected: {verdict: inconclusive}
   kvstore:

@@ -6,6 +6,9 @@ system:
   kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-transactionalkvstore.yaml]
   use: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
 
+# Cross-zone latency, so that some packets are always in flight.
+network: {latency: 2ms, jitter: 500us}
+
 seed: 4
 
 clients:
@@ -17,7 +20,8 @@ clients:
     generate: {a: 1..20, b: 1..20, n: 1..100}
     distinct: [a, b]
     think_time: 50ms
-    users: 3
+    users: 8
+    keep_alive: true   # open connections outlast the preStop hook, so transfers are in flight at SIGTERM
     timeout: 30s
   - {name: accounts, get: 'http://localhost:30080/api/accounts', think_time: 1s, keep_body: true}
   - {name: clear, get: 'http://localhost:30080/api/clear', think_time: 1s, keep_body: true}

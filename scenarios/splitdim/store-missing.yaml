@@ -32,6 +32,8 @@ clients:
 phases:
   - phase: transfers
     for: 12s
+    expect:
+      status: {503: '> 0%'}
 
   - phase: quiet
     for: 20s
@@ -44,6 +46,7 @@ invariants:
 variants:
   local:
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
+    phases: {transfers: {expect: {status: {503: 0%}}}}   # this mode does not use the store
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
     expected: {failures: [answered-within, bounded-retries]}

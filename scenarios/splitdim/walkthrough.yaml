@@ -1,10 +1,10 @@
 scenario: walkthrough
 description: >
   The first steps of the original exercise, with one pod and one user: two transfers, a call to `clear`, and then the
-  store is scaled to zero.
+  store is scaled to zero. A transfer must then fail before its deadline. The `kvstore` mode retries indefinitely.
 
 system:
-  kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-kvstore.yaml]
+  kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-transactionalkvstore.yaml]
   use: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
   scale: {splitdim: 1}
 
@@ -23,21 +23,26 @@ phases:
     requests: 1
     load: {a-to-b: off, b-to-c: off, clear: on}
     expect: {success: 100%, only_backends: [c], only_databases: [a], values: [1]}
+  - {phase: remove the store, for: 2s, load: off, steps: [{scale: {kvstore: 0}}]}
   - phase: the store is gone
     for: 15s
     load: {a-to-b: on, b-to-c: off, clear: off}
-    steps:
-      - scale: {kvstore: 0}
     expect:
-      status: {timeout: '> 0%'}
+      success: 0%
+
+invariants:
+  - answered-within: {client: a-to-b, deadline: 12s}
+
+# The liveness probe does not depend on the store.
+exits: {'splitdim*': never}
 
 variants:
   local:
     system: {kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-local.yaml]}
-    expected: {failures: [status timeout in "the store is gone"]}
+    phases: {the store is gone: {expect: {success: 100%}}}   # this mode does not use the store
+  kvstore:
+    system: {kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-kvstore.yaml]}
+    expected: {failures: [answered-within]}
   resilientkvstore:
     system: {kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-resilientkvstore.yaml]}
-    expected: {failures: [status timeout in "the store is gone"]}
-  transactionalkvstore:
-    system: {kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-transactionalkvstore.yaml]}
-    expected: {failures: [status timeout in "the store is gone"]}
+  transactionalkvstore: {}

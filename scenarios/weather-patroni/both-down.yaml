@@ -52,6 +52,7 @@ phases:
       - {at: 5s, kill: [pg0, pg1], for: 40s}
     expect:
       success: '>= 85%'
+      longest_outage: '>= 40s'   # writes need a database
 
   - phase: recovered
     for: 20s

@@ -52,7 +52,7 @@ phases:
       - {disk: {slow: 5ms, target: leader}, for: 60s}
     expect:
       success: 100%
-      latency: {p99: < 1s}
+      latency: {p99: 5ms..1s}   # a write waits for the slow disk
 
   - phase: recovered
     for: 30s

@@ -55,6 +55,8 @@ phases:
 
   - phase: recovered
     for: 40s
+    steps:
+      - {exec: {name: the old leader replicates, target: leader, command: 'curl -sf http://localhost:8008/patroni | grep -q streaming'}}
     expect:
       success: 100%
 
@@ -75,9 +77,8 @@ exits: {'weather*': never}
 variants:
   rewound: {}
   reinitialised:
-    # In the original exercise pg_rewind failed. Here, file removal fails on the old
-    # leader's disk during the rewind. The member is then reinitialized and promoted, which
-    # succeeds only if the reinitialization did. The steps require a seed with which pg1 is the first leader.
+    # In the original exercise pg_rewind failed. Here, file removal fails on the old leader's disk during the
+    # rewind. After the failover, `replica` is the old leader.
     phases:
       - phase: startup
         for: 30s
@@ -99,8 +100,9 @@ variants:
       - phase: manual reinit
         for: 60s
         steps:
-          - {at: 0s, exec: {target: leader, command: [curl, -s, -d, '{"force": true}', 'http://pg1:8008/reinitialize']}}
-          - {at: 30s, exec: {target: leader, command: [curl, -s, -d, '{"candidate": "pg1"}', 'http://localhost:8008/failover']}}
+          - {at: 0s, exec: {name: the old leader is down, target: replica, command: [curl, -sf, 'http://localhost:8008/health'], status: 22}}
+          - {at: 1s, exec: {name: reinitialize, target: replica, command: [curl, -sf, -d, '{"force": true}', 'http://localhost:8008/reinitialize']}}
+          - {at: 30s, exec: {name: the old leader is promoted, target: replica, command: [sh, -c, "curl -sf -d '{\"candidate\": \"'$PATRONI_NAME'\"}' http://localhost:8008/failover"]}}
 
       - phase: recovered
         for: 20s

@@ -51,7 +51,7 @@ phases:
     steps:
       - {at: 5s, partition: {between: leader, and: [etcd0, etcd1, etcd2, replica, haproxy]}, for: 90s}
     expect:
-      longest_outage: < 45s
+      longest_outage: 20s..45s
 
   - phase: recovered
     for: 40s

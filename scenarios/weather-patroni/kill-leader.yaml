@@ -51,7 +51,7 @@ phases:
     steps:
       - {at: 5s, kill: leader, for: 60s}
     expect:
-      longest_outage: < 45s
+      longest_outage: 20s..45s
 
   - phase: recovered
     for: 20s

@@ -50,6 +50,8 @@ phases:
     steps:
       - {loss: {percent: 25%, target: [pg0, pg1]}, for: 60s}
       - {at: 10s, stop: leader, for: 60s}
+    expect:
+      longest_outage: '> 10s'   # the upper bound without packet loss, in stop-agent.yaml
 
   - phase: recovery
     for: 30s

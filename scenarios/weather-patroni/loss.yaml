@@ -49,6 +49,8 @@ phases:
     for: 90s
     steps:
       - {loss: {percent: 25%, target: leader}, for: 60s}
+    expect:
+      latency: {p99: '> 200ms'}   # TCP's minimum retransmission timeout
 
   - phase: recovery
     for: 30s
@@ -72,8 +74,9 @@ invariants:
 exits: {'weather*': never}
 
 variants:
-  25-percent: {}
+  25-percent:
+    phases: {fault: {expect: {longest_outage: < 10s}}}   # the leader keeps its key
   50-percent:
-    phases: {fault: {steps: [{loss: {percent: 50%, target: leader}, for: 60s}]}}
+    phases: {fault: {steps: [{loss: {percent: 50%, target: leader}, for: 60s}], expect: {longest_outage: '> 10s'}}}
   75-percent:
     phases: {fault: {steps: [{loss: {percent: 75%, target: leader}, for: 60s}]}}

@@ -46,14 +46,21 @@ phases:
     expect:
       success: 100%
 
-  - phase: fault
-    for: 90s
+  - phase: overload
+    for: 30s
     steps:
       - {stress: {cpu: 10, load: 100%, target: leader}, for: 30s}
-      - {disk: {slow: 50ms, target: leader}, for: 30s}
-      - {at: 30s, power_off: leader, for: 43s}
+      - {disk: {slow: 500ms, target: leader}, for: 30s}
     expect:
-      longest_outage: < 45s
+      max_latency: '> 500ms'
+      failed: '> 0'
+
+  - phase: power loss
+    for: 60s
+    steps:
+      - {power_off: leader, for: 43s}
+    expect:
+      longest_outage: 20s..45s
 
   - phase: recovered
     for: 40s
@@ -79,4 +86,4 @@ variants:
   # The load of the original exercise: 800 requests per second for two minutes.
   original-load:
     clients: {reads: {rate: 720/s}, writes: {rate: 80/s}}
-    phases: {fault: {for: 110s}}
+    phases: {power loss: {for: 80s}}

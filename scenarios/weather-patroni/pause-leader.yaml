@@ -51,7 +51,7 @@ phases:
     steps:
       - {at: 5s, pause: leader, for: 45s}
     expect:
-      longest_outage: < 45s
+      longest_outage: 20s..45s
 
   - phase: recovered
     for: 40s

@@ -50,7 +50,7 @@ phases:
     steps:
       - {at: 5s, power_off: leader, for: 60s}
     expect:
-      longest_outage: < 45s
+      longest_outage: 20s..45s
 
   - phase: recovered
     for: 20s

@@ -51,7 +51,7 @@ phases:
     steps:
       - {at: 5s, stop: leader, for: 30s}
     expect:
-      longest_outage: < 10s
+      longest_outage: 1s..10s
 
   - phase: recovered
     for: 20s

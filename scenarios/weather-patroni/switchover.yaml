@@ -48,9 +48,9 @@ phases:
   - phase: fault
     for: 40s
     steps:
-      - {at: 5s, exec: {target: replica, command: [sh, -c, "curl -s -d '{\"candidate\": \"'$PATRONI_NAME'\"}' http://localhost:8008/failover"]}}
+      - {at: 5s, exec: {target: replica, command: [sh, -c, "curl -sf -d '{\"candidate\": \"'$PATRONI_NAME'\"}' http://localhost:8008/failover"]}}
     expect:
-      longest_outage: < 10s
+      longest_outage: 1s..10s
 
   - phase: recovered
     for: 20s

@@ -100,11 +100,10 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], PROMETHEUS],
         timeout: Duration::from_mins(45),
-        // The first sweep omits the scenarios that README tables run, except `walkthrough`, whose
-        // base scenario differs from all its variants.
+        // The first sweep omits the scenarios that README tables run.
         command: r#"
             in_tables=$(awk '/^<!-- table:/,/-->/' scenarios/*/README.md | grep -o 'scenarios/[^ ]*')
-            "$SQUALL" sweep --table --run-timeout 20m --base --columns requests scenarios/splitdim/walkthrough.yaml \
+            "$SQUALL" sweep --table --run-timeout 20m --base --columns requests \
                 $(git grep -l '^scenario:' 'scenarios/*.yaml' | grep -vF "$in_tables")
             xtask/docs.sh --check"#,
     },
