@@ -9,12 +9,15 @@ use squall_tests::{root, texts};
 use crate::architecture::SourceCode;
 
 /// Third-party identifiers, and paths in the reader's own project.
-const EXTERNAL: [&str; 10] = [
+const EXTERNAL: [&str; 13] = [
     "Age",
+    "Checkpointer::logCheckpointAndApplyShadowPages",
     "ETag",
     "HashKV",
     "HttpConnector",
     "Manager::from_connect",
+    "MetadataManager::AllocateHandle",
+    "MetadataManager::Flush",
     "deadpool_postgres::Manager::new",
     "examples/squall.rs",
     "latency_injector.rs",

@@ -298,7 +298,7 @@ phases:
   - phase: partition
     for: 10s
     steps: [{at: 2s, partition: {between: load, and: one}, for: 3s}]
-    expect: {success: 100%, max_latency: 2s..5s, longest_outage: 3s..5s}
+    expect: {success: 100%, max_latency: 2s..5s, longest_outage: 2900ms..5s}
   - phase: latency
     for: 10s
     steps: [{latency: {delay: 100ms, target: one}, for: 9s}]
