@@ -11,9 +11,11 @@ use squall_check::requests::is_answered;
 use squall_host::pattern;
 use squall_record::{self as record, HttpResult, Latency, Pods, RequestRecord, micros};
 use squall_scenario::file::{
-    ExpectedQuantity, PhaseExpectation, RequestRun, ScenarioPhase, ServingLayer, texts,
+    ExpectedQuantity, PhaseExpectation, RequestRun, ScenarioClient, ScenarioPhase, ServingLayer,
+    texts,
 };
 use squall_scenario::units::Comparison;
+use squall_workload::client::is_ignored;
 
 use self::outage::Outage;
 
@@ -34,11 +36,14 @@ pub(crate) fn check_phase(
     to: Duration,
     all: &[RequestRecord],
     counted: impl IntoIterator<Item = usize>,
+    clients: &[ScenarioClient],
     pods: &Pods<'_>,
 ) -> record::Phase {
     let indices = &Vec::from_iter(counted);
     let records = &Vec::from_iter(indices.iter().map(|index| &all[*index]));
-    let outage = outage::longest(micros(from), micros(to), records, all);
+    let earlier = all.iter().take_while(|it| it.sent_us < micros(from));
+    let earlier = earlier.filter(|it| !is_ignored(clients, it));
+    let outage = outage::longest(micros(from), micros(to), records, earlier);
     let mut checked = metrics(phase, from, to, records);
     checked.longest_outage_ms = outage.map(|outage| outage.duration_us as f64 / 1e3);
 
@@ -383,7 +388,7 @@ pub(crate) mod tests {
             "scenario: x\nsystem: {{compose: c}}\nclients: [{{name: load, get: 'http://x', rate: 1/s}}]\nphases: [{{phase: p, for: 10s, expect: {{{expect}}}}}]"
         );
         let phase = &Scenario::read("x.yaml".into(), &text).unwrap().phases[0];
-        check_phase(phase, Duration::ZERO, Duration::from_secs(10), all, 0..all.len(), pods)
+        check_phase(phase, Duration::ZERO, Duration::from_secs(10), all, 0..all.len(), &[], pods)
     }
 
     fn request(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {

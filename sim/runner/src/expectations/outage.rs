@@ -2,7 +2,7 @@
 //!
 //! An outage of a client lasts from the first request that it has pending after a successful
 //! response until its next successful response. Clients are independent, so that readers do not
-//! hide an outage of the writers. The time in which a client only waits to send is not an outage.
+//! hide an outage of the writers. Idle time after a successful response is not an outage.
 
 use std::collections::BTreeMap;
 
@@ -16,23 +16,26 @@ pub(super) struct Outage<'a> {
 
 /// Returns the longest outage of any client in a phase, or `None` if no request was pending in it.
 ///
-/// `counted` are the requests of the phase, and `all` those of the run. An outage begins no
-/// earlier than the phase. If no request of the phase ends it, it lasts until the end of the phase.
+/// `counted` are the requests of the phase, and `earlier` those that were sent before it. An outage begins
+/// no earlier than the phase. If no request of the phase ends it, it lasts until the end of the phase.
 pub(super) fn longest<'a>(
     from_us: u64,
     to_us: u64,
     counted: &[&'a RequestRecord],
-    all: &'a [RequestRecord],
+    earlier: impl Iterator<Item = &'a RequestRecord>,
 ) -> Option<Outage<'a>> {
-    let pending = all.iter().filter(|it| it.sent_us < from_us && it.ended_us() > from_us);
     let mut by_client: BTreeMap<&str, Vec<&RequestRecord>> = BTreeMap::new();
-    for request in pending.chain(counted.iter().copied()) {
+    for request in earlier.chain(counted.iter().copied()) {
         by_client.entry(request.client.as_str()).or_default().push(request);
     }
 
-    let outages = by_client.into_iter().map(|(client, requests)| Outage {
-        client,
-        duration_us: longest_of_client_us(from_us, to_us, requests),
+    let outages = by_client.into_iter().filter_map(|(client, requests)| {
+        // A client that sends nothing in the phase has an outage only while a request is pending.
+        let last_us = requests.iter().map(|it| it.ended_us()).max()?;
+        let has_sent = counted.iter().any(|it| it.client.as_str() == client);
+        let to_us = if has_sent { to_us } else { to_us.min(last_us) };
+        let duration_us = longest_of_client_us(from_us, to_us, requests);
+        (has_sent || last_us > from_us).then_some(Outage { client, duration_us })
     });
     outages.max_by_key(|outage| outage.duration_us)
 }
@@ -47,7 +50,7 @@ fn longest_of_client_us(from_us: u64, to_us: u64, mut requests: Vec<&RequestReco
     let mut first_sent_us = u64::MAX;
     for request in requests.iter().rev() {
         if request.is_ok() {
-            let start_us = first_sent_us.max(request.ended_us());
+            let start_us = first_sent_us.max(request.ended_us()).max(from_us);
             longest_us = longest_us.max(end_us.saturating_sub(start_us));
             end_us = request.ended_us();
         }
@@ -70,7 +73,8 @@ mod tests {
             RequestRecord::new(client.into(), sent_us, latency_us, HttpResult::Status(status))
         }));
         let counted = Vec::from_iter(all.iter().filter(|request| request.sent_us >= 100));
-        longest(100, 200, &counted, &all).map(|it| (it.client.to_owned(), it.duration_us))
+        longest(100, 200, &counted, all.iter().filter(|request| request.sent_us < 100))
+            .map(|it| (it.client.to_owned(), it.duration_us))
     }
 
     #[test]
@@ -103,5 +107,15 @@ mod tests {
     #[test]
     fn request_of_an_earlier_phase_counts_while_it_is_pending() {
         assert_eq!(outage(&[("a", 90, 200, 504), ("b", 100, 1, 200)]), Some(("a".into(), 100)));
+        assert_eq!(outage(&[("a", 90, 15, 504), ("b", 100, 1, 200)]), Some(("a".into(), 5)));
+    }
+
+    #[test]
+    fn outage_of_an_earlier_phase_continues() {
+        assert_eq!(outage(&[("a", 90, 1, 500), ("a", 190, 1, 500)]), Some(("a".into(), 100)));
+        assert_eq!(
+            outage(&[("a", 10, 1, 500), ("a", 90, 1, 200), ("a", 190, 1, 500)]),
+            Some(("a".into(), 10))
+        );
     }
 }

@@ -59,6 +59,7 @@ impl Runner {
                     offset + to,
                     requests,
                     counted,
+                    &self.scenario.clients,
                     &pods,
                 )
             };

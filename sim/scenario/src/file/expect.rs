@@ -168,6 +168,7 @@ keys! {
     /// Longest time from sending a request to its response or failure: `< 1s`.
     max_latency: TimeIs, |is| vec![(0, ExpectedQuantity::MaxLatency(is.0))];
     /// Longest time from a client's request to that client's next successful response: `< 5s`.
+    /// Any step of a flow counts, so give writes their own client.
     longest_outage: TimeIs, |is| vec![(0, ExpectedQuantity::LongestOutage(is.0))];
     /// Latency percentiles of the requests that got a response: `{p50: < 5ms, p99.9: < 1s, max:
     /// 2s}`. A single condition applies to `max`.
