@@ -1,5 +1,5 @@
 # This scenario was reduced by hand from the variant `range-reads`. It passes with point reads.
-# An incomplete copy of GitHub's issues has no earlier report. The project's own tracker was not searched.
+# The project's own tracker was not searched.
 scenario: antietcd-shrunk
 description: A range read returns an uncommitted write, which the next leader discards. See BUG.md.
 seed: 5

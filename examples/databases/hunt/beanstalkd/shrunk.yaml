@@ -1,5 +1,5 @@
 # Compaction cannot be disabled, so the client has no workaround.
-# An incomplete copy of GitHub's issues has no earlier report. Issues 477 and 546 are related.
+# Issues 477 and 546 are related.
 scenario: beanstalkd-shrunk
 description: A crash during binlog compaction loses the job that is being migrated. See BUG.md.
 seed: 1

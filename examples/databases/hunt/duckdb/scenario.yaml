@@ -7,4 +7,4 @@ workload: {generate: set, client: python3 /client.py, service: store, maintenanc
 explore: {model: [crash, power_loss]}
 variants:
   bank: {workload: {generate: bank}}
-  workaround: {system: {discard_unsynced: all}} # No torn writes. See BUG.md.
+  workaround: {system: {discard_unsynced: all}} # No torn writes.

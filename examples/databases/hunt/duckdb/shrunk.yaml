@@ -1,4 +1,4 @@
-# An incomplete copy of GitHub's issues has no earlier report with this cause. Issues 9667 and 17323 have the same error message.
+# Issues 9667 and 17323 have the same error message.
 # Pull request 25106 fixed a different overwrite of the previous checkpoint.
 scenario: duckdb-shrunk
 description: A power loss during a checkpoint tears a metadata block that the previous checkpoint uses. See BUG.md.

@@ -6,4 +6,4 @@ workload: {generate: set, client: python3 /client.py, service: store, maintenanc
 explore: {model: [crash, power_loss]}
 variants:
   bank: {workload: {generate: bank}}
-  workaround: {explore: {model: [crash]}} # See BUG.md.
+  workaround: {explore: {model: [crash]}} # No power losses.

@@ -1,4 +1,4 @@
-# An incomplete copy of GitHub's issues has no earlier report with this cause. Pull requests 978 and 993 added checks for similar corruption.
+# Pull requests 978 and 993 added checks for similar corruption.
 scenario: ladybug-shrunk
 description: A power loss during a checkpoint loses column data that was not synced before the checkpoint committed. See BUG.md.
 seed: 1

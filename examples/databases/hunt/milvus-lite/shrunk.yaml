@@ -1,6 +1,5 @@
 # As a workaround, the client ignores identical rows. That does not prevent another failure: a second crash, during the next flush, can
 # truncate a segment that the manifest lists. Opening the collection then fails with `Parquet file size is 0 bytes`.
-# An incomplete copy of GitHub's issues has no earlier report.
 scenario: milvus-lite-shrunk
 description: A crash during a flush duplicates the flushed rows. See BUG.md.
 seed: 3

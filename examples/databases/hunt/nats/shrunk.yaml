@@ -1,4 +1,4 @@
-# An incomplete copy of GitHub's issues has no earlier report. Issue 7281 reports rejections of correct updates, but not that they take effect.
+# Issue 7281 reports rejections of correct updates, but not that they take effect.
 scenario: nats-shrunk
 description: A leader with a stalled disk rejects a conditional write that the next leader stores. See BUG.md.
 expected: {failures: [linearizable]}

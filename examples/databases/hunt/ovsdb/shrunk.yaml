@@ -1,4 +1,4 @@
-# An incomplete copy of GitHub's issues has no earlier report. The project's mailing lists were not searched.
+# The project's mailing lists were not searched.
 scenario: ovsdb-shrunk
 description: A compaction crashes a server that has left its cluster and cannot join it again. See BUG.md.
 expected: {failures: [no-crash]}

@@ -18,13 +18,13 @@ const USERS: u32 = 8;
 const LOAD_END: Duration = Duration::from_secs(12);
 
 #[test]
-fn splitdim_with_retried_writes_breaks_the_zero_sum() {
+fn splitdim_with_retried_writes_violates_the_zero_sum_invariant() {
     let balances = simulate("resilientkvstore");
     assert_ne!(balances.iter().sum::<i64>(), 0, "{balances:?}");
 }
 
 #[test]
-fn splitdim_with_transactions_keeps_the_zero_sum() {
+fn splitdim_with_transactions_preserves_the_zero_sum_invariant() {
     let balances = simulate("transactionalkvstore");
     assert_eq!(balances.iter().sum::<i64>(), 0, "{balances:?}");
 }
