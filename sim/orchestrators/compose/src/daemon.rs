@@ -25,7 +25,7 @@ use std::time::Duration;
 use itertools::Itertools;
 use squall_container::HostManager;
 use squall_container::hosts::{
-    HostConfig, HostId, NetworkAttachment, ResolverOptions, SharedDirectory,
+    HostConfig, HostId, InheritedDirectories, NetworkAttachment, ResolverOptions, SharedDirectory,
 };
 use squall_fault::SeededRandom;
 use squall_host::Mutex;
@@ -33,6 +33,7 @@ use squall_record::{Event, Pod};
 use tokio::sync::watch;
 
 use crate::plan::{ComposePlan, ContainerPlan};
+use crate::project::MountSource;
 use api::EventLog;
 use container::SupervisedContainer;
 
@@ -63,6 +64,8 @@ struct ComposeState {
     docker_host: Option<HostId>,
     /// Containers in start order, followed by those added by scaling.
     members: Vec<SupervisedContainer>,
+    /// The host of each container that scaling has removed, by name. Its volumes outlive it.
+    removed: BTreeMap<String, HostId>,
     /// The last recorded state of each container, keyed by name.
     recorded: BTreeMap<String, Pod>,
     /// The state of the Docker API, if a container mounts its socket.
@@ -145,7 +148,7 @@ impl Compose {
         let mut members = Vec::new();
         let mut ids = SeededRandom::new(daemon.id_seed, "container ids");
         for container in &plan.containers {
-            let host = add_host(&*manager, container, &members, &mut docker_host);
+            let host = add_host(&*manager, container, &members, &mut docker_host, None);
             members.push(SupervisedContainer::new(container.clone(), host, &daemon, &mut ids));
         }
         let events = plan.uses_docker_api().then(|| EventLog::new(daemon.seed));
@@ -158,6 +161,7 @@ impl Compose {
                     plan,
                     docker_host,
                     members,
+                    removed: BTreeMap::new(),
                     recorded: BTreeMap::new(),
                     events,
                     ids,
@@ -192,21 +196,23 @@ impl Compose {
 }
 
 /// Adds a container's host, disconnected until it starts. A container on the host network shares
-/// the Docker host's link, and one with a `network_owner` that of the owner in `members`.
+/// the Docker host's link, and one with a `network_owner` that of the owner in `members`. Any other
+/// inherits the named volumes and bind mounts of its `predecessor`.
 fn add_host(
     manager: &dyn HostManager,
     container: &ContainerPlan,
     members: &[SupervisedContainer],
     docker_host: &mut Option<HostId>,
+    predecessor: Option<HostId>,
 ) -> HostId {
     let service = &container.service;
-    let add = |name: &str, cpu_limit, place| {
+    let add = |name: &str, cpu_limit, place, volumes| {
         manager.add_host(HostConfig {
             name: name.to_owned(),
             address: container.address,
             cpu_limit,
             resolver: ResolverOptions::default(),
-            volumes: None,
+            volumes,
             place,
         })
     };
@@ -214,14 +220,20 @@ fn add_host(
         manager.join_host(owner.host, &container.hostname, service.cpu_limit)
     } else if service.host_network {
         let docker = *docker_host.get_or_insert_with(|| {
-            let added = add(DOCKER_HOST, None, NetworkAttachment::Host);
+            let added = add(DOCKER_HOST, None, NetworkAttachment::Host, None);
             manager.plug(added, true);
             added
         });
         manager.join_host(docker, &container.hostname, service.cpu_limit)
     } else {
         let place = NetworkAttachment::On(service.networks.clone());
-        let host = add(&container.hostname, service.cpu_limit, place);
+        let mounts = service.mounts.iter().map(|mount| &mount.value);
+        let named = mounts.filter(|it| it.source != MountSource::Volume(String::new()));
+        let targets = Vec::from_iter(named.map(|it| it.target.trim_end_matches('/')));
+        let mut directories = service.kept_directories.clone();
+        directories.retain(|directory| targets.contains(&directory.as_str()));
+        let volumes = predecessor.map(|from| InheritedDirectories { from, directories });
+        let host = add(&container.hostname, service.cpu_limit, place, volumes);
         manager.plug(host, false);
         host
     };

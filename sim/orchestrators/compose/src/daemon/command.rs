@@ -134,11 +134,10 @@ impl Compose {
         Ok(())
     }
 
+    /// `docker unpause`. Fails if none of the containers is paused.
     pub fn unpause(&self, target: &str) -> Result<(), String> {
-        for host in self.running(target)? {
-            self.inner.freeze(host, false)?;
-        }
-        Ok(())
+        let results = self.running(target)?.into_iter().map(|host| self.inner.freeze(host, false));
+        results.reduce(Result::or).unwrap_or(Ok(()))
     }
 
     /// Kills the target's processes but keeps their addresses, DNS names and published ports, with
@@ -189,6 +188,7 @@ impl Compose {
                     &container,
                     &state.members,
                     &mut state.docker_host,
+                    state.removed.remove(&container.name),
                 );
                 let member =
                     SupervisedContainer::new(container, host, &self.inner.daemon, &mut state.ids);
@@ -199,8 +199,11 @@ impl Compose {
         };
         try_join_all(to_start.into_iter().map(|host| self.inner.start_manually(host))).await?;
         try_join_all(removed.iter().map(|&host| self.inner.stop(host))).await?;
-        let is_retained = |member: &SupervisedContainer| !removed.contains(&member.host);
-        self.inner.lock().members.retain(is_retained);
+        {
+            let state = &mut *self.inner.lock();
+            let gone = state.members.extract_if(.., |member| removed.contains(&member.host));
+            state.removed.extend(gone.map(|member| (member.container.name, member.host)));
+        }
         self.inner.notify_changed();
         Ok(())
     }
