@@ -23,6 +23,9 @@ use crate::targets::is_called;
 /// Maximum number of writes that a result lists for one anomaly.
 const WRITES_MAX: usize = 1_000;
 
+/// The metric of an inconclusive checker that counts the acknowledged writes that the final reads lack.
+pub const MISSING_METRIC: &str = "missing";
+
 /// Runs `checker` on the operations that have one of `functions` and were reported by a client or
 /// container that matches `of`. An empty `of` matches all.
 pub fn check_history(
@@ -49,6 +52,9 @@ pub fn check_history(
         }
         Finding::Invalid(anomalies) => failure(run, &history, anomalies),
         Finding::Inconclusive(reason) => InvariantResult::inconclusive(reason),
+        Finding::Missing { reason, count } => {
+            InvariantResult::inconclusive(reason).metric(MISSING_METRIC, count)
+        }
     };
     let result = result.metric("operations", history.entries.len());
     Ok(counts.fold(result, |result, (class, count)| result.metric(class, count)))

@@ -53,6 +53,7 @@ pub use answered_within::AnsweredWithin;
 pub use balanced_after_recovery::BalancedAfterRecovery;
 pub use bounded_retries::BoundedRetries;
 pub use every_request_answered::EveryRequestAnswered;
+pub use history::MISSING_METRIC;
 pub use history::bank::BankInvariant;
 pub use history::counter::CounterInvariant;
 pub use history::finishes::FinishesInvariant;

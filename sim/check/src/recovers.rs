@@ -1,8 +1,8 @@
 //! Checks that every request succeeds from a given time after the last fault or heal.
 //!
 //! This is the liveness half of a fault test: inject faults, heal them, then require recovery
-//! within a bound. If a fault is never healed, the bound starts at its injection, so the system
-//! must tolerate it permanently.
+//! within a bound. If a fault lasts until the end of the scenario, the bound starts at its injection,
+//! so the system must tolerate it.
 //!
 //! Source: the restore steps of the reference systems (`docker-compose restart backend1`), each
 //! followed by the claim that traffic returns.

@@ -119,7 +119,7 @@ pub fn apply<E>(
         match decide(rules, record, &controls) {
             Ok(decision) => break decision,
             Err(Control::Baseline) => controls.baseline = Some(run_control(Control::Baseline)?),
-            Err(Control::Negative) => controls.negative = Some(run_control(Control::Negative)?),
+            Err(negative) => controls.negative = Some(run_control(negative)?),
         }
     };
     let Summary { invariants, exits, unsupported, notes, .. } = &mut record.summary;

@@ -17,12 +17,12 @@ pub struct Ending {
     /// Whether a fault that can hide data was healed only after the last read. A read then shows
     /// that a write is present, but not that it is lost.
     pub may_hide_writes: bool,
-    /// When the scenario ended, if the run continued for final reads.
+    /// When the scenario ended, if it has.
     pub scenario_end_us: Option<u64>,
 }
 
 impl Ending {
-    /// Derives the ending from the events of a run. A fault that they do not heal is permanent.
+    /// Derives the ending from the events of a run.
     pub fn new(events: &[TimedEvent], history: &History<'_>) -> Self {
         let last_us = |event: Event| Some(events.iter().rfind(|one| one.event == event)?.at_us);
         let started_us = last_us(Event::ContainerStarted);

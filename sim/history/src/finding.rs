@@ -13,6 +13,8 @@ pub enum Finding {
     Invalid(Vec<Anomaly>),
     /// The checker reached a limit, or the history lacks what it needs. Holds the reason.
     Inconclusive(String),
+    /// Inconclusive, while the final reads lack `count` acknowledged writes.
+    Missing { reason: String, count: usize },
 }
 
 /// One class of violation, with its first or smallest example.

@@ -51,12 +51,15 @@ pub fn check_functions(
             );
             unconfirmed(&reason, &explained[0])
         }
-        finding if ignored.is_empty() => finding,
-        Finding::Valid(detail) => {
-            Finding::Valid(format!("{detail}; ignored `f`: {}", function_names(&ignored)))
-        }
-        Finding::Inconclusive(reason) => {
-            Finding::Inconclusive(format!("{reason}; ignored `f`: {}", function_names(&ignored)))
+        mut finding => {
+            if let Finding::Valid(text)
+            | Finding::Inconclusive(text)
+            | Finding::Missing { reason: text, .. } = &mut finding
+                && !ignored.is_empty()
+            {
+                *text += &format!("; ignored `f`: {}", function_names(&ignored));
+            }
+            finding
         }
     }
 }

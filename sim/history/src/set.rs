@@ -270,7 +270,8 @@ impl Checker {
         let mut detail =
             format!("{present} of {acknowledged} acknowledged elements were read{retry_note}");
         if let Some(inconclusive) = self.inconclusive {
-            return Err(format!("{detail}; {inconclusive}"));
+            let reason = format!("{detail}; {inconclusive}");
+            return Ok(Finding::Missing { reason, count: acknowledged - present });
         } else if unread_nodes > 0 {
             detail += &format!("; {unread_nodes} nodes were not read after the last fault");
         }

@@ -22,6 +22,10 @@ pub enum Event {
     Ran(String),
     /// The scenario is over, and the run continues only for the quiet period and final reads.
     ScenarioEnded,
+    /// All containers are paused, to shorten the wait for the final reads.
+    TimeSkipped {
+        duration_s: u64,
+    },
 
     ContainerStarted,
     ContainerExited(i32),
@@ -117,6 +121,9 @@ impl fmt::Display for Event {
         match self {
             Self::Ran(command) => write!(f, "ran `{command}`"),
             Self::ScenarioEnded => f.write_str("ended; the final checks follow"),
+            Self::TimeSkipped { duration_s } => {
+                write!(f, "all containers paused for {duration_s} s, to shorten the wait for `lag`")
+            }
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
             Self::OomKilled => f.write_str("a process was killed: out of memory"),

@@ -275,6 +275,9 @@ pub struct Invariant {
     pub passed: Option<bool>,
     /// The first violation, or a summary of what was checked.
     pub detail: String,
+    /// The setting that allows this failure of a built-in check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub help: Option<String>,
     /// Named counters from the invariant, used to compare runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metrics: BTreeMap<String, i64>,

@@ -166,6 +166,7 @@ impl EditText for Invariant {
         let name_kind = if self.property.is_some() { Message } else { Identifier };
         edit(editor, name_kind, [&mut self.name]);
         edit(editor, Message, [&mut self.detail]);
+        edit(editor, Message, &mut self.help);
         edit(editor, Message, self.cycle.iter_mut().map(|edge| &mut edge.reason));
         if let Some(symptom) = &mut self.symptom {
             edit(editor, Message, [&mut symptom.class, &mut symptom.message]);

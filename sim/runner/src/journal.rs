@@ -151,16 +151,6 @@ impl Journal {
         self.1.lock()
     }
 
-    /// Returns false if the last known state of a pod is not ready.
-    pub(crate) fn is_ready(&self, pod: &str) -> bool {
-        let inner = self.0.lock();
-        let ready = inner.changes.iter().rev().find_map(|change| match &change.state {
-            State::Pod(known) if known.name.as_str() == pod => Some(known.ready),
-            _ => None,
-        });
-        ready.unwrap_or(true)
-    }
-
     /// Records a panic in a user program.
     pub fn record_panic(&self, at: Duration, host: &str, text: &str) {
         self.add_note(format!("{host} {text}"));

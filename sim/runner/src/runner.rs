@@ -47,12 +47,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use squall_check::verdict::{Check, Control};
+use squall_check::verdict::{Check, Control, Recovery, Rules};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Access, Contact, Experiment, Invariant, Name, Origin, PhaseView, Pods, RunRecord, Summary,
-    micros,
+    Access, Contact, Experiment, Invariant, Name, Origin, PhaseView, Pods, PropertyKind, RunRecord,
+    Summary, micros,
 };
 use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
@@ -216,13 +216,13 @@ impl Runner {
         // Apply the baseline link settings before anything starts.
         let coverage = Mutex::new(FaultCoverage::default());
         let mut faults = FaultInjector::new(self, &clients, &coverage);
-        if let Err(why) = self.bring_up(&mut faults).await {
+        if let Err(failure) = self.bring_up(&mut faults).await {
             if !queue.is_empty() {
                 let what =
                     "a step was requested during startup, but steps wait for the first phase";
                 self.journal.add_unsupported("scenario", what);
             }
-            outcome.run_checks = vec![Check::SystemStarts.result(Some(false), why)];
+            outcome.run_checks = vec![*failure];
             return outcome;
         }
         let (scenario_clients, others) = clients.split_at(self.scenario.clients.len());
@@ -235,7 +235,7 @@ impl Runner {
                 return outcome;
             }
         };
-        if self.scenario.control == Some(Control::Negative) {
+        if matches!(self.scenario.control, Some(Control::Negative { .. })) {
             self.stop_tested_services().await;
         }
         let setup_commands = self.journal.reports().command_count();
@@ -262,14 +262,13 @@ impl Runner {
         let scenario_run =
             ScenarioRun::new(self, &recorder, faults, &commands, scenario_clients, queue);
         outcome.sessions = scenario_run.sessions.clone();
+        let workload_results = self.await_workloads(workloads, &tallies);
         let (phases, end) = futures::join!(
             self.check_phases(bounds, &recorder),
-            scenario_run.run(&timeline, workloads, generated.as_ref(), bounds_sender),
+            scenario_run.run(&timeline, workload_results, generated.as_ref(), bounds_sender),
         );
         (outcome.phases, outcome.run_checks) = (phases, end.run_errors);
         (outcome.experiments, outcome.quiet_period_us) = (end.experiments, end.quiet_period_us);
-        let ends = self.await_workloads(workloads, &tallies, end.workload_deadline).await;
-        outcome.run_checks.extend(ends);
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
             outcome.run_checks.push(Check::AssertionsAreCollected.no_answer(detail.to_owned()));
@@ -294,6 +293,15 @@ impl Runner {
         outcome
     }
 
+    /// Returns the rules of the ending. Its properties need a quiet period even if that is not checked.
+    fn rules(&self) -> Rules {
+        let rules = self.scenario.rules(&self.outline);
+        let mut kinds = self.scenario.properties.iter().map(|property| property.kind);
+        let has_properties =
+            kinds.any(|it| matches!(it, PropertyKind::Eventually | PropertyKind::Finally));
+        Rules { recovery: rules.recovery.or(has_properties.then(Recovery::default)), ..rules }
+    }
+
     /// See [`InferredLeaders::update`].
     fn update_leaders(&self) -> bool {
         let changes = self.journal.changes();
@@ -315,7 +323,11 @@ impl Runner {
         tries.max().unwrap_or_default() + TIMEOUT_SLACK
     }
 
-    async fn bring_up(&self, faults: &mut FaultInjector<'_>) -> Result<(), String> {
+    /// Starts the system. The error is the result of `the-system-starts`.
+    async fn bring_up(&self, faults: &mut FaultInjector<'_>) -> Result<(), Box<Invariant>> {
+        let failure = |why, help| {
+            Box::new(Invariant { help, ..Check::SystemStarts.result(Some(false), why) })
+        };
         let within = self.scenario.system.startup_timeout;
         let mut up = std::pin::pin!(timeout(within, self.system.up()));
         let mut abort = self.progress.abort_startup();
@@ -323,10 +335,13 @@ impl Runner {
             tokio::select! {
                 biased;
                 result = &mut up => return match result {
-                    Ok(result) => result,
-                    Err(_) => Err(self.describe_startup_timeout(within)),
+                    Ok(result) => result.map_err(|why| failure(why, None)),
+                    Err(_) => {
+                        let help = "if it needs more time, raise `system.startup_timeout`";
+                        Err(failure(self.describe_startup_timeout(within), Some(help.to_owned())))
+                    }
                 },
-                why = &mut abort => return Err(why),
+                why = &mut abort => return Err(failure(why, None)),
                 () = self.platform.hosts_changed() => faults.hosts_changed(),
             }
         }
@@ -376,13 +391,9 @@ impl Runner {
         }
     }
 
-    /// Waits until `end` for every workload to exit, and returns a check result for each.
-    async fn await_workloads(
-        &self,
-        hosts: &[HostId],
-        tallies: &[ResponseTally],
-        end: Instant,
-    ) -> Vec<Invariant> {
+    /// Waits for every workload to exit, and returns a check result for each.
+    async fn await_workloads(&self, hosts: &[HostId], tallies: &[ResponseTally]) -> Vec<Invariant> {
+        let end = Instant::now() + WORKLOAD_TIMEOUT;
         let mut results = Vec::new();
         for ((workload, host), tally) in self.workloads.iter().zip(hosts).zip(tallies) {
             let name = &workload.name.value;

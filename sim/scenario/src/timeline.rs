@@ -184,13 +184,14 @@ fn overtime(scenario: &Scenario) -> Duration {
         Some(PropertySchedule::Every(_)) | None => Duration::ZERO,
     });
     let setup = scenario.system.setup.iter().map(|_| scenario.system.startup_timeout);
-    let quiet = scenario.recovery.map(|it| it.duration_max().saturating_add(Recovery::BACKOFF_MAX));
-    let quiet = (0..=scenario.experiments().len()).filter_map(|_| quiet);
-    properties
-        .chain(commands.max())
-        .chain(setup)
-        .chain(quiet)
-        .fold(Duration::ZERO, Duration::saturating_add)
+    let recovery = scenario.recovery.unwrap_or_default().with_detection_time(Duration::MAX);
+    let quiet = [recovery.within.0, recovery.quiet(), Recovery::BACKOFF_MAX];
+    let ending = properties.chain(quiet).fold(Duration::ZERO, Duration::saturating_add);
+    // An experiment may end twice.
+    let endings = ending.saturating_mul(1 + 2 * scenario.experiments().len() as u32);
+    let lags = scenario.invariants.iter().filter_map(|one| Some(one.final_reads()?.lag?.0));
+
+    setup.chain(commands.max()).chain(lags).fold(endings, Duration::saturating_add)
 }
 
 /// Splits the phases into timeline segments. Consecutive fixed-duration phases share a segment;

@@ -186,7 +186,7 @@ impl Fault {
         self
     }
 
-    /// Heals the fault after this duration. Default: it is never healed.
+    /// Heals the fault after this duration. Default: after the last phase.
     #[must_use]
     pub fn lasting(mut self, duration: Duration) -> Self {
         self.step.duration = Some(duration);

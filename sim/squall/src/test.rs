@@ -339,7 +339,7 @@ impl Test {
     }
 
     /// Sets the quiet period that must follow healing, like the scenario key of this name. `None` turns
-    /// the check off. Default: 30s that begin within 120s.
+    /// the check off. Default: [`Recovery::default`].
     #[track_caller]
     pub fn recovery(&mut self, recovery: Option<Recovery>) -> &mut Self {
         if let Some(Err(message)) = recovery.as_ref().map(Recovery::validate) {

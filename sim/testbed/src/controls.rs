@@ -70,7 +70,8 @@ mod tests {
     fn control_runs_once_unless_it_fails() {
         let text = "scenario: x\nsystem: {compose: compose.yaml}";
         let scenario = Scenario::read("x.yaml".into(), text).unwrap();
-        let [baseline, negative] = [Control::Baseline, Control::Negative]
+        let negative = Control::Negative { command_timeout: std::time::Duration::from_secs(8) };
+        let [baseline, negative] = [Control::Baseline, negative]
             .map(|control| Scenario { control: Some(control), ..scenario.clone() });
         let (cache, result) = (ControlCache::new(), Ok(ControlResult::default()));
         assert_eq!(cache.get_or_run(&baseline, || Err("failed")), Err("failed"));

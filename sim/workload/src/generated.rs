@@ -52,7 +52,7 @@ pub struct Workload<'a> {
     environment: Box<dyn WorkloadEnvironment + 'a>,
     config: &'a GeneratedWorkload,
     seed: u64,
-    /// How long the setup may take, and how long the final operations may keep failing.
+    /// How long the setup may take.
     startup_timeout: Duration,
     /// The host names of the nodes.
     nodes: Vec<String>,
@@ -75,7 +75,7 @@ pub enum Stage {
     Phases,
     /// No further operations are generated.
     Stopped,
-    /// The faults have been healed, if operations have no timeout.
+    /// The faults have been healed.
     Healed,
 }
 

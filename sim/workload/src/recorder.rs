@@ -212,6 +212,16 @@ impl Recorder {
         self.with_range(Duration::ZERO, Duration::ZERO, |requests, _| read(requests))
     }
 
+    /// Calls `read` with the requests before the first that a client has pending, and with the time until
+    /// which they are complete. An operation that a program reported may never complete.
+    pub fn with_settled<T>(&self, read: impl FnOnce(&[RequestRecord], u64) -> T) -> T {
+        let inner = self.inner.lock();
+        match inner.pending.iter().find(|index| !inner.requests[**index].is_reported()) {
+            Some(&index) => read(&inner.requests[..index], inner.requests[index].sent_us),
+            None => read(&inner.requests, self.now_us()),
+        }
+    }
+
     /// Returns example bodies, by status, of the requests with these indices.
     pub fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
         self.inner.lock().examples.for_requests(requests.iter().copied())

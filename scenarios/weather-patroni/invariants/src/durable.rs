@@ -85,8 +85,10 @@ fn find_lost<'a>(
             let lost = anomalies.iter().find(|anomaly| anomaly.class == "lost");
             Ok(lost.map(|lost| (lost.count, writes[lost.operations[0]])))
         }
-        Finding::Inconclusive(reason) if !writes.is_empty() => Err(reason),
-        Finding::Inconclusive(_) | Finding::Valid(_) => Ok(None),
+        Finding::Inconclusive(reason) | Finding::Missing { reason, .. } if !writes.is_empty() => {
+            Err(reason)
+        }
+        Finding::Inconclusive(_) | Finding::Missing { .. } | Finding::Valid(_) => Ok(None),
     }
 }
 

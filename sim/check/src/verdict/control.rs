@@ -1,22 +1,28 @@
 //! The controls of a scenario, and the checks `system-serves` and `checks-can-fail`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_record::{Invariant, PropertyKind, RunRecord, Summary};
+use squall_record::{HttpResult, Invariant, PropertyKind, RunRecord, Summary, micros};
 
 use super::{
     CheckResult, CheckRow, Rules, Run, crashes, disturbance, is_decided_here, unsupported,
 };
-use crate::us;
+
+/// The shortest time limit of a command in the negative control.
+const COMMAND_TIMEOUT_MIN_S: u64 = 8;
 
 /// A run of the scenario without faults, to which the verdict compares a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Control {
-    /// It has the longest quiet period.
+    /// Its quiet period lasts for `recovery.within` at the reduced load, and `recovery.quiet` at the full load.
     Baseline,
     /// The services in [`Rules::negative_control`] are stopped before the first phase.
-    Negative,
+    Negative {
+        /// A command that is still running after this time does not pass.
+        command_timeout: Duration,
+    },
 }
 
 /// The results of the controls that have run.
@@ -31,8 +37,8 @@ pub struct Controls {
 pub struct ControlResult {
     /// The services with an error exit after a successful start.
     pub(super) exiting_services: BTreeSet<String>,
-    /// The services that were not ready, and the clients with errors, in the last quiet seconds.
-    pub(super) disturbed: BTreeSet<String>,
+    /// The services that were not ready, and each client's kinds of errors, in the last quiet seconds.
+    pub(super) disturbed: BTreeSet<(String, Option<HttpResult>)>,
     serves: bool,
     /// Whether it has a declared check, and all of them passed.
     passes: bool,
@@ -53,11 +59,11 @@ impl ControlResult {
         let exiting = exits.iter().filter(|it| it.is_error_after_start());
         let mut disturbed = BTreeSet::new();
         if let (Some(recovery), Some(period_us)) = (rules.recovery, &record.quiet_period_us) {
-            let from_us = period_us.end.saturating_sub(us(recovery.quiet));
+            let from_us = period_us.end.saturating_sub(micros(recovery.quiet()));
             // A client is disturbed from the start of a period until its first request.
             let all = disturbance::all(&run, period_us.start, period_us.end).into_iter();
             let last = all.filter(|it| it.depends_on_baseline() && it.to_us > from_us);
-            disturbed.extend(last.map(|it| it.subject.to_owned()));
+            disturbed.extend(last.map(|it| it.class()));
         }
         let (works, results) = (works(&run), declared_results(summary));
         let syscalls = record.rejected_syscalls.iter().filter(|_| works);
@@ -95,12 +101,25 @@ pub(super) fn checks_can_fail(run: &Run<'_>) -> CheckResult {
     let mut passed = run.record.summary.invariants.iter().filter(|it| it.passed == Some(true));
     match &run.controls.negative {
         _ if services.is_empty() => CheckResult::Skipped,
-        None => CheckResult::Needs(Control::Negative),
+        None => {
+            CheckResult::Needs(Control::Negative { command_timeout: command_timeout(run.record) })
+        }
         Some(control) if control.passes && !passed.any(|it| control.unmet.contains(&it.name)) => {
             CheckResult::NoAnswer(format!("the checks also pass without {}", services.join(", ")))
         }
         Some(_) => CheckResult::Skipped,
     }
+}
+
+/// Returns twice the duration of a run without its startup and quiet period. It is rounded up to a power
+/// of two, so that most seeds share a control.
+fn command_timeout(record: &RunRecord) -> Duration {
+    let from_us = record.summary.phases.first().map_or(0, |phase| phase.from_ms * 1_000);
+    let quiet_us = record.quiet_period_us.as_ref().map_or(0, |it| it.end - it.start);
+    let duration_us = record.ended_us.unwrap_or(0).saturating_sub(from_us + quiet_us);
+
+    let timeout_s = (2 * duration_us).div_ceil(1_000_000).next_power_of_two();
+    Duration::from_secs(timeout_s.max(COMMAND_TIMEOUT_MIN_S))
 }
 
 /// Returns true if the system started, and a request of a client succeeded or none was sent.

@@ -1,6 +1,6 @@
 //! The periods in which a system is not quiet.
 
-use squall_record::{Event, Fault, KubectlVerb, Name, Pod, ProcessAction};
+use squall_record::{Fault, HttpResult, Name, Pod};
 
 use super::run::{Exit, ONGOING};
 use super::{ExitRule, Run};
@@ -18,9 +18,11 @@ pub(super) enum DisturbanceKind<'a> {
     Exit(Exit<'a>),
     /// A container is not running, or fails its health check or readiness probe.
     Unready(&'a Pod),
-    /// A client has not succeeded since the last fault, or since the failed request with this index.
-    /// A main process that reports operations is a client too.
-    Requests(Option<usize>),
+    /// The request with this index failed. It lasts until the client's next request. A main process that
+    /// reports operations is a client too.
+    Error(usize, HttpResult),
+    /// A client has sent no request since the last fault.
+    NoRequest,
 }
 
 impl Disturbance<'_> {
@@ -32,36 +34,48 @@ impl Disturbance<'_> {
                 !it.exit.is_restarted && it.life.pod.is_none_or(|pod| pod.node.is_none())
             }
             DisturbanceKind::Unready(pod) => pod.is_final && self.to_us == ONGOING,
-            DisturbanceKind::Requests(_) => false,
+            DisturbanceKind::Error(..) | DisturbanceKind::NoRequest => false,
         }
     }
 
-    /// Returns true if it does not count when its subject has one at the end of the baseline too.
+    /// Returns true if it does not count when the end of the baseline has one with the same [`Self::class`].
     pub(super) fn depends_on_baseline(&self) -> bool {
         !matches!(self.kind, DisturbanceKind::Exit(_))
+    }
+
+    /// Returns the subject and, for a request, the kind of error.
+    pub(super) fn class(&self) -> (String, Option<HttpResult>) {
+        let error =
+            if let DisturbanceKind::Error(_, result) = self.kind { Some(result) } else { None };
+        (self.subject.to_owned(), error)
     }
 }
 
 /// Returns the disturbances that count in a period that begins at `from_us` or later. `until_us` is
 /// the end of the quiet period.
 pub(super) fn all<'a>(run: &'a Run<'a>, from_us: u64, until_us: u64) -> Vec<Disturbance<'a>> {
-    let permanent = permanent_targets(run, until_us);
+    let steps = run.record.events.iter().filter(|it| it.at_us <= until_us);
+    let damage = steps.filter(|it| it.event.fault().is_some_and(Fault::can_corrupt_data));
+    let damaged =
+        Vec::from_iter(damage.flat_map(|it| it.targets.iter().chain([&it.host])).cloned());
     let is_exempt = |container: &Name| {
         run.exit_rule(container) == Some(ExitRule::Allowed)
-            || run.pods.is_among(container.as_str(), &permanent)
+            || run.pods.is_among(container.as_str(), &damaged)
     };
+
     let exits = run.exits().into_iter().filter(|it| it.is_error() && !is_exempt(it.life.container));
-    // A container that depends on the target of a permanent fault may keep restarting.
-    let exits = exits.filter(|it| permanent.is_empty() || !it.exit.is_restarted);
+    // A container that depends on a damaged one may keep restarting.
+    let exits = exits.filter(|it| damaged.is_empty() || !it.exit.is_restarted);
     let mut all = Vec::from_iter(exits.map(|it| Disturbance {
         subject: run.service(it.life.container),
         from_us: it.exit.at_us,
         to_us: if it.exit.is_restarted { run.restart_us(it.life, it.exit) } else { ONGOING },
         kind: DisturbanceKind::Exit(it),
     }));
-    if permanent.is_empty() {
+    if damaged.is_empty() {
         all.extend(unavailability(run, from_us));
     }
+
     all.retain(|it| it.to_us >= from_us && it.from_us <= until_us);
     all.sort_by_key(|it| it.from_us);
     all
@@ -82,90 +96,37 @@ fn unavailability<'a>(run: &'a Run<'a>, from_us: u64) -> Vec<Disturbance<'a>> {
             all.push(Disturbance { subject, from_us, to_us, kind });
         }
     }
-    for client in run.rules.clients.iter().filter(|it| it.is_on_at_end) {
+    for client in run.rules.clients.iter().filter(|it| it.has_load) {
         all.extend(failed_requests(run, &client.name, from_us));
     }
     for (index, request) in run.requests.iter().enumerate() {
-        // A program may stop at any time, so its errors do not last until its next success.
+        // A program may stop at any time, so its errors do not last until its next operation.
         let operation = request.operation.as_ref().filter(|it| it.source == request.client);
         if request.is_reported()
             && !request.is_ok()
             && operation.is_some_and(|it| it.complete_index.is_some())
         {
             let (subject, at_us) = (run.service(&request.client), request.ended_us());
-            let kind = DisturbanceKind::Requests(Some(index));
+            let kind = DisturbanceKind::Error(index, request.outcome);
             all.push(Disturbance { subject, from_us: at_us, to_us: at_us, kind });
         }
     }
     all
 }
 
-/// Returns the periods from `from_us`, and from each failed request, until the next successful one.
+/// Returns the periods from `from_us`, and from each failed request, until the client's next request.
 fn failed_requests<'a>(run: &Run<'_>, client: &'a str, from_us: u64) -> Vec<Disturbance<'a>> {
-    let begin = |from_us, index| {
-        let kind = DisturbanceKind::Requests(index);
-        Disturbance { subject: client, from_us, to_us: ONGOING, kind }
-    };
-    let (mut all, mut current) = (Vec::new(), Some(begin(from_us, None)));
+    let begin = |from_us, kind| Disturbance { subject: client, from_us, to_us: ONGOING, kind };
     let first = run.requests.partition_point(|it| it.sent_us < from_us);
     let later = run.requests.iter().enumerate().skip(first);
+
+    let mut all = Vec::new();
+    let mut current = Some(begin(from_us, DisturbanceKind::NoRequest));
     for (index, request) in later.filter(|(_, it)| it.client.as_str() == client) {
-        if run.is_error(request) {
-            let from_us = current.map_or(request.sent_us, |it| it.from_us);
-            current = Some(begin(from_us, Some(index)));
-        } else {
-            all.extend(current.take().map(|it| Disturbance { to_us: request.sent_us, ..it }));
-        }
+        all.extend(current.map(|it| Disturbance { to_us: request.sent_us, ..it }));
+        let error = DisturbanceKind::Error(index, request.outcome);
+        current = run.is_error(request).then(|| begin(request.sent_us, error));
     }
     all.extend(current);
     all
-}
-
-/// Returns the targets of the faults that healing has not undone by `until_us`.
-fn permanent_targets(run: &Run<'_>, until_us: u64) -> Vec<Name> {
-    let steps = run.record.events.iter().filter(|it| it.at_us <= until_us);
-    let steps = Vec::from_iter(steps.filter(|it| it.event.is_fault_or_heal()));
-    let mut targets = Vec::new();
-    for (index, step) in steps.iter().enumerate() {
-        let mut later = steps[index + 1..].iter();
-        let is_permanent = match step.event.fault() {
-            Some(fault @ (Fault::Process(ProcessAction::Pause) | Fault::PowerOff)) => {
-                let repairs = later.filter(|it| {
-                    let ends_pause = it.event.is(ProcessAction::Unpause) || terminates(&it.event);
-                    it.event.starts_processes() || (*fault != Fault::PowerOff && ends_pause)
-                });
-                // Repairs may name the same containers differently, or only some of them.
-                let is_left = |name: &Name| !repairs.clone().any(|it| it.targets.contains(name));
-                let is_container = |name: &&Name| run.pods.get(name.as_str()).is_some();
-                !repairs.clone().any(|it| it.host == step.host)
-                    && (step.targets.iter().all(is_left)
-                        || step.targets.iter().filter(is_container).any(is_left))
-            }
-            Some(Fault::Kubectl(KubectlVerb::Drain | KubectlVerb::Cordon)) => {
-                !later.any(|it| it.host == step.host && it.event.is(KubectlVerb::Uncordon))
-            }
-            Some(Fault::Scale(0)) => !later.any(|it| {
-                it.host == step.host && matches!(it.event.fault(), Some(Fault::Scale(_)))
-            }),
-            fault => fault.is_some_and(Fault::can_corrupt_data),
-        };
-        targets.extend(step.targets.iter().chain([&step.host]).filter(|_| is_permanent).cloned());
-    }
-    // Docker does not restart a container that a step has stopped. Kubernetes does, or replaces it.
-    for (name, history) in run.record.pod_histories() {
-        let state = history.iter().rfind(|(at_us, _)| *at_us <= until_us).and_then(|(_, pod)| *pod);
-        let mut own = steps.iter().filter(|it| it.targets.contains(name)).map(|it| &it.event);
-        let last = own.rfind(|it| it.starts_processes() || terminates(it));
-        if state.is_some_and(|pod| pod.is_final && pod.node.is_none())
-            && last.is_some_and(|it| !it.starts_processes())
-        {
-            targets.push(name.clone());
-        }
-    }
-    targets
-}
-
-/// Returns true for a step that ends the processes of all its targets. Scaling does not.
-fn terminates(step: &Event) -> bool {
-    step.fault().is_some_and(|fault| fault.is_fault() && fault.ends_processes())
 }

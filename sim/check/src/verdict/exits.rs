@@ -43,6 +43,7 @@ pub(super) fn no_unexpected_exit(run: &Run<'_>) -> CheckResult {
         let class = format!("status {} in {service}", exit.status);
         let detail = format!("{} exited with status {}{why}", life.container, exit.status);
         let failed = run.violation((life.container, exit.at_us), Some(exit.status), class, detail);
+        let failed = Invariant { help: rule.is_none().then(|| allow_exits(service)), ..failed };
         // The log has an error message only if the process terminated itself.
         let has_message = (1..128).contains(&exit.status);
         return CheckResult::Failed(vec![if has_message {
@@ -52,6 +53,11 @@ pub(super) fn no_unexpected_exit(run: &Run<'_>) -> CheckResult {
         }]);
     }
     result
+}
+
+/// Returns the help for a failure that the exit of `service` causes.
+pub(super) fn allow_exits(service: &str) -> String {
+    format!("if {service} exits on purpose, set `exits: {{{service}: allowed}}`")
 }
 
 /// Describes the last error exit or tolerated crash of each service that `results` do not report.

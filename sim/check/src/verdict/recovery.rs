@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use squall_record::{Invariant, Name, RequestRecord, RunRecord};
+use squall_record::{HttpResult, Invariant, Name, RequestRecord, RunRecord, micros};
 use squall_units::Time;
 
 use super::disturbance::{self, Disturbance, DisturbanceKind};
+use super::exits::allow_exits;
 use super::run::without_message;
 use super::{CheckResult, Control, Controls, Recovery, Rules, Run};
 use crate::{seconds, us};
@@ -24,7 +25,7 @@ pub fn needs_quiet_period(rules: &Rules, timeline: &RunRecord) -> bool {
 }
 
 /// Returns the least time for which a run in progress must continue. `period_us` is its quiet period
-/// so far, and all `requests` must have an outcome.
+/// so far, up to the first pending request. All `requests` of clients must have an outcome.
 ///
 /// The result does not depend on the baseline, so neither does the trace of a run.
 pub fn quiet_period_left(
@@ -61,7 +62,7 @@ pub(super) fn services_recover(run: &Run<'_>) -> CheckResult {
     }
     let baseline = run.controls.baseline.as_ref();
     let counts = |it: &Disturbance<'_>| {
-        is_exit(it) || baseline.is_none_or(|baseline| !baseline.disturbed.contains(it.subject))
+        is_exit(it) || baseline.is_none_or(|baseline| !baseline.disturbed.contains(&it.class()))
     };
     match (period.cause(counts), baseline) {
         (None, _) => CheckResult::Passed,
@@ -83,7 +84,8 @@ struct QuietPeriod<'a> {
 
 impl<'a> QuietPeriod<'a> {
     fn new(run: &'a Run<'a>, recovery: Recovery, period_us: Range<u64>) -> Self {
-        let (healed_us, end_us, quiet_us) = (period_us.start, period_us.end, us(recovery.quiet));
+        let Range { start: healed_us, end: end_us } = period_us;
+        let quiet_us = micros(recovery.quiet());
         let mut events = run.record.events.iter();
         let last_step = events.rfind(|it| it.event.is_fault_or_heal() && it.at_us <= end_us);
         let earliest_us =
@@ -122,7 +124,7 @@ impl<'a> QuietPeriod<'a> {
             let rank = match it.kind {
                 DisturbanceKind::Exit(_) => 2,
                 DisturbanceKind::Unready(_) => 1,
-                DisturbanceKind::Requests(_) => 0,
+                DisturbanceKind::Error(..) | DisturbanceKind::NoRequest => 0,
             };
             (it.to_us > last_us, rank, it.to_us)
         })
@@ -149,22 +151,34 @@ impl<'a> QuietPeriod<'a> {
                     format!("{name} is not ready {after} after healing; its status is `{status}`");
                 (pod.host(), cause.to_us.min(self.end_us), detail)
             }
-            DisturbanceKind::Requests(None) => {
+            DisturbanceKind::NoRequest => {
                 (&client, self.end_us, format!("{client} sent no request after healing"))
             }
-            DisturbanceKind::Requests(Some(index)) => {
+            DisturbanceKind::Error(index, _) => {
                 blames.push(index);
                 let RequestRecord { sent_us, outcome, .. } = &run.requests[index];
                 let after = after(*sent_us);
                 let has_others =
-                    run.rules.clients.iter().any(|it| it.is_on_at_end && it.name != cause.subject);
+                    run.rules.clients.iter().any(|it| it.has_load && it.name != cause.subject);
                 let of = if has_others { format!(" of `{client}`") } else { String::new() };
                 let detail = format!("requests{of} still fail {after} after healing: {outcome}");
                 (&client, *sent_us, detail)
             }
         };
+
         let result = run.violation((host, at_us), status, cause.subject.to_owned(), detail);
-        Invariant { blames, ..without_message(result) }
+        Invariant { blames, help: Some(help(cause)), ..without_message(result) }
+    }
+}
+
+/// Names the setting that allows a disturbance.
+fn help(cause: &Disturbance<'_>) -> String {
+    match cause.kind {
+        _ if cause.is_final() || !cause.depends_on_baseline() => allow_exits(cause.subject),
+        DisturbanceKind::Error(_, HttpResult::Status(status @ 400..500)) => {
+            format!("if {status} is a normal response, add it to the client's `ignore_status`")
+        }
+        _ => "if recovery takes longer on purpose, raise `recovery.within`".to_owned(),
     }
 }
 

@@ -39,20 +39,33 @@ impl Default for Rules {
     }
 }
 
+impl Rules {
+    /// Limits the quiet seconds to [`Recovery::SHORT_QUIET`].
+    #[must_use]
+    pub fn with_short_quiet(self) -> Self {
+        let shorten = |it: Recovery| Recovery {
+            quiet: Some(Time(it.quiet().min(Recovery::SHORT_QUIET))),
+            ..it
+        };
+        Self { recovery: self.recovery.map(shorten), ..self }
+    }
+}
+
 /// How soon and for how long the system must be quiet after healing.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct Recovery {
     /// How long the system must be quiet: no container exits with an error, all are ready, and no
-    /// request fails. Default: 30s.
-    pub quiet: Time,
+    /// request fails. Default: the longest detection time of a health check or probe, from 30s to 5m.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quiet: Option<Time>,
     /// The time after healing within which that period must begin. Default: 120s.
     pub within: Time,
 }
 
 impl Default for Recovery {
     fn default() -> Self {
-        Self { quiet: Time(Duration::from_secs(30)), within: Time(Duration::from_secs(120)) }
+        Self { quiet: None, within: Time(Duration::from_secs(120)) }
     }
 }
 
@@ -60,21 +73,37 @@ impl Recovery {
     /// The most that restart backoffs add to [`Self::within`]. It is the kubelet's longest backoff.
     pub const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
+    /// The quiet seconds under full load. They are also enough between experiments.
+    pub const SHORT_QUIET: Duration = Duration::from_secs(3);
+
+    /// The bounds of the default of [`Self::quiet`]. Health checks for `depends_on` often have a high
+    /// `retries`.
+    const QUIET_MIN: Duration = Duration::from_secs(30);
+    const QUIET_MAX: Duration = Duration::from_secs(300);
+
+    /// Returns how long the system must be quiet.
+    pub fn quiet(&self) -> Duration {
+        self.quiet.map_or(Self::QUIET_MIN, |time| time.0)
+    }
+
+    /// Sets the default of `quiet` for a system whose health checks need `time` to report a failure.
+    #[must_use]
+    pub fn with_detection_time(self, time: Duration) -> Self {
+        let default = Time(time.clamp(Self::QUIET_MIN, Self::QUIET_MAX));
+        Self { quiet: self.quiet.or(Some(default)), ..self }
+    }
+
     /// Checks that the durations are within their bounds.
     ///
     /// # Errors
     ///
     /// Returns a message that states the bounds.
     pub fn validate(&self) -> Result<(), &'static str> {
-        if self.quiet.0 < Duration::from_secs(1) || self.duration_max() > Duration::from_hours(24) {
+        let total = self.within.0.saturating_add(self.quiet());
+        if self.quiet() < Duration::from_secs(1) || total > Duration::from_hours(24) {
             return Err("`recovery.quiet` must be at least 1s, and with `within` at most 24h");
         }
         Ok(())
-    }
-
-    /// Returns the longest quiet period without restart backoffs. That of a baseline is this long.
-    pub fn duration_max(&self) -> Duration {
-        self.within.0.saturating_add(self.quiet.0)
     }
 }
 
@@ -91,8 +120,8 @@ pub enum ExitRule {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientRules {
     pub name: String,
-    /// Whether its load is on at the end of the last phase. It then continues in the quiet period.
-    pub is_on_at_end: bool,
+    /// Whether its load was on in a phase that is not an experiment. It then runs in the quiet period.
+    pub has_load: bool,
     /// The HTTP statuses that are not errors, in addition to 200 to 399.
     pub ignored_statuses: Vec<u16>,
 }

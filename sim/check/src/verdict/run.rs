@@ -1,7 +1,7 @@
 //! The facts of a record that several checks share.
 
 use squall_record::{
-    HttpResult, Invariant, Name, Pods, ProcessExit, ProcessLife, Property, PropertyExample,
+    Event, HttpResult, Invariant, Name, Pods, ProcessExit, ProcessLife, Property, PropertyExample,
     PropertyKind, RequestRecord, RunRecord, Symptom, Terminator,
 };
 
@@ -36,7 +36,10 @@ impl<'a> Run<'a> {
     pub(super) fn new(rules: &'a Rules, record: &'a RunRecord, controls: &'a Controls) -> Self {
         let pods = Pods::new(&record.changes);
         let lives = ProcessLife::all(record, &pods);
-        let first_fault = record.events.iter().find(|it| it.event.fault().is_some());
+        let first_fault = record
+            .events
+            .iter()
+            .find(|it| it.event.fault().is_some() || matches!(it.event, Event::TimeSkipped { .. }));
         let first_fault_us = first_fault.map(|it| it.at_us);
         Self { rules, record, requests: &record.requests, controls, pods, lives, first_fault_us }
     }

@@ -84,7 +84,7 @@ pub static CHECKS: [CheckRow; 18] = [
     CheckRow {
         check: Check::NodesServe,
         name: "nodes-serve",
-        condition: "after healing, a [generated workload](database.md) cannot read from a node, or write to any, for `system.startup_timeout`; after a disk fault it has no answer instead",
+        condition: "after the quiet period, a [generated workload](database.md) cannot read from a node, or write to any, for `recovery.within`; after a disk fault it has no answer instead",
         effect: CheckEffect::Fails { setting: "`default_properties: {nodes-serve: false}`" },
         evaluate: None,
     },
@@ -109,7 +109,7 @@ pub static CHECKS: [CheckRow; 18] = [
     CheckRow {
         check: Check::EveryStepIsDone,
         name: "every-step-is-done",
-        condition: "a written step fails, is skipped, or matches no running container, failpoint, packet, connection, file, name or request",
+        condition: "a written step fails, does not end, is skipped, or matches no running container, failpoint, packet, connection, file, name or request",
         effect: CheckEffect::Inconclusive {
             remedy: "Correct its target or its time. `allow_ineffective_faults: true` allows steps that match nothing.",
         },

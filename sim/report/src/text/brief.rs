@@ -54,6 +54,7 @@ impl<W: Write> TextReport<W> {
             } else {
                 self.note_lines(summary, NOTE_LINES_MAX)?;
             }
+            self.help(summary)?;
             replay::command(record).map_or(Ok(()), |it| self.note("replay", &it))?;
             why.map_or(Ok(()), |it| self.note("why", it))?;
         }
@@ -127,6 +128,7 @@ impl<W: Write> TextReport<W> {
             if record.summary.experiments.len() > 1 {
                 self.dimmed_line("it was not reproduced with a single experiment")?;
             }
+            self.help(&record.summary)?;
             record
                 .origin
                 .replay
@@ -151,6 +153,12 @@ impl<W: Write> TextReport<W> {
     fn explanation(&mut self, Explanation { title, lines, .. }: &Explanation) -> io::Result<()> {
         writeln!(self.out, "\n{BAD}{title}{BAD:#}")?;
         lines.iter().try_for_each(|line| writeln!(self.out, "  {line}"))
+    }
+
+    /// Writes the help of the first check that has one.
+    fn help(&mut self, summary: &Summary) -> io::Result<()> {
+        let help = summary.invariants.iter().find_map(|it| it.help.as_ref());
+        help.map_or(Ok(()), |it| self.note("help", &printable(it)))
     }
 
     /// Writes the notes and the first stacks of a run that has no explanation.

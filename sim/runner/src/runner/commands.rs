@@ -58,13 +58,7 @@ pub(super) struct CommandRunner<'a> {
     driver_slots: Semaphore,
     /// The name of the first command that did not run to completion.
     first_interrupted: Mutex<Option<String>>,
-    /// The `undo` commands that had not run when the scenario ended, each with whether the command
-    /// of its fault succeeded.
-    remaining_undos: Mutex<Vec<(ExecStep, bool)>>,
 }
-
-/// The longest `within` of a command in the negative control, where tests that retry never end.
-const CONTROL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How long a command without `within` may continue after the last phase.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
@@ -99,7 +93,6 @@ impl<'a> CommandRunner<'a> {
             driver_lock: RwLock::new(()),
             driver_slots: Semaphore::new(DRIVERS_MAX),
             first_interrupted: Mutex::default(),
-            remaining_undos: Mutex::default(),
         }
     }
 
@@ -177,6 +170,7 @@ impl<'a> CommandRunner<'a> {
                 }
             }
             PropertySchedule::Within(limit) => {
+                let limit = limit.min(self.time_max());
                 let (start, mut last) = (Instant::now(), None);
                 while start.elapsed() < limit {
                     match self.execute(exec, sleep_until(start + limit)).await {
@@ -232,10 +226,8 @@ impl<'a> CommandRunner<'a> {
     }
 
     async fn run_and_check(&self, exec: &ExecStep) {
-        let is_negative_control = self.runner.scenario.control == Some(Control::Negative);
         let limit = async {
             match exec.within {
-                Some(limit) if is_negative_control => sleep(limit.0.min(CONTROL_TIMEOUT)).await,
                 Some(limit) => sleep(limit.0).await,
                 None => self.drain_timeout().await,
             }
@@ -328,7 +320,7 @@ impl<'a> CommandRunner<'a> {
         let completed = tokio::select! {
             biased;
             result = run => result.map_err(Incomplete::Platform)?,
-            () = limit => {
+            _ = timeout(self.time_max(), limit) => {
                 // The command is killed only after this task has yielded.
                 if let Some((container, host, id)) = running.lock().take() {
                     let cause = DumpCause::Timeout(exec.label().to_owned());
@@ -398,6 +390,15 @@ impl<'a> CommandRunner<'a> {
             }
         }
         state.evaluate(holds, detail, example, Some(symptom));
+    }
+
+    /// Returns the longest time limit of a command. In the negative control, tests that retry never end.
+    fn time_max(&self) -> Duration {
+        let is_setup = *self.stage.borrow() == RunStage::Setup;
+        match self.runner.scenario.control {
+            Some(Control::Negative { command_timeout }) if !is_setup => command_timeout,
+            _ => Duration::MAX,
+        }
     }
 
     fn has_faults(&self) -> bool {

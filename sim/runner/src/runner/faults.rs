@@ -5,6 +5,7 @@ mod coverage;
 mod damage;
 mod failpoint;
 mod inject;
+mod restore;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -58,6 +59,10 @@ pub(super) struct FaultInjector<'a> {
     missed: BTreeSet<(usize, String)>,
     /// The targets that a step killed or stopped, and that none has started since.
     stopped: BTreeSet<String>,
+    /// The nodes that a step has cordoned or drained, and that none has uncordoned since.
+    cordoned: BTreeSet<String>,
+    /// The number of replicas that each service had before a step scaled it to 0.
+    scaled_to_zero: BTreeMap<String, u32>,
     recurring: Vec<RecurringTarget>,
 }
 
@@ -88,6 +93,8 @@ impl<'a> FaultInjector<'a> {
             last_record_id: 0,
             missed: BTreeSet::new(),
             stopped: BTreeSet::new(),
+            cordoned: BTreeSet::new(),
+            scaled_to_zero: BTreeMap::new(),
             recurring: Vec::new(),
         };
         faults.hosts_changed();
@@ -143,29 +150,6 @@ impl<'a> FaultInjector<'a> {
     /// Returns true if a role without a holder only makes its step ineffective.
     pub(super) fn may_lack_roles(&self) -> bool {
         self.runner.scenario.allow_ineffective_faults && self.runner.platform.is_simulated()
-    }
-
-    /// Ends the active faults of links and hosts.
-    pub(super) fn heal_active(&mut self) -> Vec<RunningStep> {
-        if self.active.all.is_empty() { vec![] } else { self.heal(HealScope::All) }
-    }
-
-    /// Resumes, powers on and starts the containers that steps have left paused or stopped.
-    pub(super) fn restore_containers(&mut self) -> Vec<RunningStep> {
-        let (mut paused, mut powered_off) = (Vec::new(), Vec::new());
-        for condition in self.conditions.keys() {
-            match condition {
-                Condition::Paused(name) => paused.push(name.clone().into()),
-                Condition::PoweredOff(name) => powered_off.push(name.clone().into()),
-                Condition::Fault(_) => {}
-            }
-        }
-        let stopped: Vec<_> =
-            std::mem::take(&mut self.stopped).into_iter().map(Into::into).collect();
-        let mut steps = self.process(INSTANT_ID, ProcessAction::Unpause, true, &paused);
-        steps.extend(self.process(INSTANT_ID, ProcessAction::Start, true, &stopped));
-        steps.extend(self.power(&powered_off, true));
-        steps
     }
 
     /// Records that a fault was not injected, and why.
@@ -541,16 +525,28 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// Scales a service. Only the removal of containers is tracked as a fault.
-    fn scale(&self, service: &str, replicas: u32) -> RunningStep {
+    fn scale(&mut self, service: &str, replicas: u32) -> RunningStep {
         let what = format!("scale {service} to {replicas}");
-        if (replicas as usize) < self.runner.system.replicas(service) {
+        let before = self.runner.system.replicas(service) as u32;
+        if replicas < before {
             self.track_instant_on(&what, &[service]);
+        }
+        if replicas > 0 {
+            self.scaled_to_zero.remove(service);
+        } else if before > 0 {
+            self.scaled_to_zero.entry(service.to_owned()).or_insert(before);
         }
         self.record_event(service, Fault::Scale(replicas).into());
         (what, self.runner.system.scale(service, replicas))
     }
 
-    fn kubectl(&self, verb: &KubectlVerb, target: &str) -> RunningStep {
+    fn kubectl(&mut self, verb: &KubectlVerb, target: &str) -> RunningStep {
+        if matches!(verb, KubectlVerb::Cordon | KubectlVerb::Drain) {
+            self.cordoned.insert(target.to_owned());
+        } else if *verb == KubectlVerb::Uncordon {
+            self.cordoned.remove(target);
+        }
+
         let event = Event::from(verb.clone());
         if event.ends_processes() {
             self.record_event(target, event);

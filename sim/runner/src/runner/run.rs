@@ -8,6 +8,7 @@ mod ending;
 mod experiment;
 mod failpoints;
 mod final_reads;
+mod idle_time;
 mod quiet_period;
 mod requested;
 
@@ -26,18 +27,19 @@ use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 use squall_workload::client;
-use squall_workload::generated::{Stage, Workload};
+use squall_workload::generated::Workload;
 use squall_workload::recorder::Recorder;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use super::Runner;
 use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
 use super::requests::{ActionWaiter, QueuedAction};
-use super::{Runner, WORKLOAD_TIMEOUT};
+use ending::Ending;
 
-/// How long a step such as `stop` may continue after the scenario ends, or after its request.
+/// How long a step such as `stop` may continue after healing, or after its request.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Interval for polling the actions that programs have requested. The timers are part of the trace.
@@ -58,8 +60,6 @@ pub(super) struct PhaseBounds {
 pub(super) struct ScenarioEnd {
     pub(super) run_errors: Vec<Invariant>,
     pub(super) experiments: Vec<Experiment>,
-    /// The time by which the workloads must exit.
-    pub(super) workload_deadline: Instant,
     /// See [`squall_record::RunRecord::quiet_period_us`].
     pub(super) quiet_period_us: Option<Range<u64>>,
 }
@@ -74,6 +74,7 @@ pub(super) struct ScenarioRun<'a> {
     recorder: &'a Recorder,
     faults: FaultInjector<'a>,
     commands: &'a CommandRunner<'a>,
+    generated: Option<&'a Workload<'a>>,
     /// The commands that are running or waiting to start.
     command_futures: FuturesUnordered<BoxFuture<'a, ()>>,
     /// Starts the `undo` command of each active command fault, by event id.
@@ -101,8 +102,9 @@ pub(super) struct ScenarioRun<'a> {
     failpoints: failpoints::Failpoints,
     branch: branch::BranchState,
     experiments: Vec<Experiment>,
-    /// When the faults were healed, if an experiment has ended the run.
+    /// When the faults were healed, during an ending. It remains set if an experiment ends the run.
     healed_us: Option<u64>,
+    quiet_period_us: Option<Range<u64>>,
     run_errors: Vec<Invariant>,
 }
 
@@ -120,6 +122,7 @@ impl<'a> ScenarioRun<'a> {
             recorder,
             faults,
             commands,
+            generated: None,
             command_futures: FuturesUnordered::new(),
             undo_signals: BTreeMap::new(),
             clients,
@@ -138,6 +141,7 @@ impl<'a> ScenarioRun<'a> {
             branch: branch::BranchState::new(runner),
             experiments: Vec::new(),
             healed_us: None,
+            quiet_period_us: None,
             run_errors: Vec::new(),
         }
     }
@@ -146,7 +150,7 @@ impl<'a> ScenarioRun<'a> {
     pub(super) async fn run(
         mut self,
         timeline: &Timeline,
-        workloads: &[HostId],
+        workload_results: impl Future<Output = Vec<Invariant>>,
         generated: Option<&'a Workload<'a>>,
         bounds_sender: UnboundedSender<PhaseBounds>,
     ) -> ScenarioEnd {
@@ -157,9 +161,11 @@ impl<'a> ScenarioRun<'a> {
                 self.command_futures.push(Box::pin(self.commands.run_property(property)));
             }
         }
+        self.generated = generated;
         if let Some(generated) = generated {
             self.command_futures.push(Box::pin(generated.run()));
         }
+
         let last = timeline.parts.len().saturating_sub(1);
         for (number, part) in timeline.parts.iter().enumerate() {
             let scenario = &self.runner.scenario;
@@ -175,54 +181,13 @@ impl<'a> ScenarioRun<'a> {
             }
         }
         drop(bounds_sender);
-        generated.inspect(|generated| generated.enter(Stage::Stopped));
         self.branch = branch::BranchState::default();
-        self.cancel_failpoints();
-        self.prepare_ending().await;
-        self.undo_signals.clear();
-        let mut commands = std::mem::take(&mut self.command_futures);
-        let steps = async {
-            self.finish_steps().await;
-            generated.inspect(|generated| generated.enter(Stage::Healed));
-        };
-        futures::join!(steps, async { while commands.next().await.is_some() {} });
-        let deadline = Instant::now() + WORKLOAD_TIMEOUT;
-        let has_final_reads =
-            self.runner.scenario.invariants.iter().any(|it| it.final_reads().is_some());
-        if has_final_reads {
-            self.wait_for_workloads(workloads, deadline).await;
-            self.end_and_heal(timeline).await;
-        }
-        if let Some(generated) = generated {
-            self.finish_generated(generated).await;
-        }
-        self.run_ending().await;
-        self.wait_for_workloads(workloads, deadline).await;
-        let quiet_period_us = self.run_quiet_period(timeline).await;
-        if has_final_reads && self.are_clients_idle {
-            self.run_final_reads().await;
-        }
-        let Self { run_errors, experiments, .. } = self;
-        ScenarioEnd { run_errors, experiments, workload_deadline: deadline, quiet_period_us }
-    }
 
-    /// Waits until `deadline` for `workloads` to exit. The runner reports those that do not.
-    async fn wait_for_workloads(&mut self, workloads: &[HostId], deadline: Instant) {
-        let limit = deadline.saturating_duration_since(Instant::now());
-        self.runner.wait_for_exits(workloads, limit).await;
-    }
-
-    /// Waits for the steps that are still in progress after the last phase.
-    async fn finish_steps(&mut self) {
-        let end = Instant::now() + STEP_TIMEOUT;
-        while let Ok(Some(done)) = timeout_at(end, self.step_futures.next()).await {
-            self.done(done);
-        }
-        for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
-            let why =
-                format!("the step was still running {STEP_TIMEOUT:?} after the scenario ended");
-            self.fail_step(&what, &why);
-        }
+        self.end_scenario(timeline).await;
+        self.run_errors.extend(workload_results.await);
+        self.end(Ending::Run, &self.runner.rules()).await;
+        let Self { run_errors, experiments, quiet_period_us, .. } = self;
+        ScenarioEnd { run_errors, experiments, quiet_period_us }
     }
 
     fn begin(&mut self, all: Vec<RunningStep>) {

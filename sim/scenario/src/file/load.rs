@@ -42,13 +42,7 @@ impl<'a> ClientPaces<'a> {
         if phase.is_experiment {
             return self.now.clone_from(&self.before);
         }
-        let mut steps: Vec<_> = phase.steps.iter().collect();
-        steps.sort_by_key(|step| step.at);
-        for step in steps {
-            if let StepAction::Load(changes) = &step.action {
-                self.change(changes);
-            }
-        }
+        step_changes(phase).for_each(|changes| self.change(changes));
     }
 
     fn change(&mut self, changes: &[(String, LoadChange)]) {
@@ -61,15 +55,28 @@ impl<'a> ClientPaces<'a> {
     }
 }
 
-/// Returns the request rate or think time of each client at the end of the last phase, or `None` if
-/// its load is off.
-pub fn final_paces(scenario: &Scenario) -> Vec<Option<RequestPace>> {
+/// Returns the last request rate or think time that each client had outside experiments, if any, and whether
+/// its load is still on at the end.
+pub fn last_paces(scenario: &Scenario) -> Vec<Option<(RequestPace, bool)>> {
     let mut paces = ClientPaces::new(&scenario.clients);
-    for phase in &scenario.phases {
-        paces.enter(phase);
-        paces.leave(phase);
+    let mut last = vec![None; scenario.clients.len()];
+    for phase in scenario.phases.iter().filter(|phase| !phase.is_experiment) {
+        for changes in [&phase.load].into_iter().chain(step_changes(phase)) {
+            paces.change(changes);
+            last = paces.now.iter().zip(last).map(|(now, last)| now.or(last)).collect();
+        }
     }
-    paces.now
+    paces.now.iter().zip(last).map(|(now, last)| Some((now.or(last)?, now.is_some()))).collect()
+}
+
+/// Returns the load changes of a phase's steps, in time order.
+fn step_changes(phase: &ScenarioPhase) -> impl Iterator<Item = &Vec<(String, LoadChange)>> {
+    let mut steps = Vec::from_iter(&phase.steps);
+    steps.sort_by_key(|step| step.at);
+    steps.into_iter().filter_map(|step| match &step.action {
+        StepAction::Load(changes) => Some(changes),
+        _ => None,
+    })
 }
 
 /// Maps each client that is still off in `phase` to the name of the earlier phase that turned it

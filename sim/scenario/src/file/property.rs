@@ -64,7 +64,7 @@ pub struct DefaultProperties {
     /// No process is killed for exceeding its memory limit. Default: true.
     pub no_oom_kill: bool,
     /// With a generated workload, every node serves a read and some node accepts a write within
-    /// `system.startup_timeout` after all faults are healed, and an embedded store does not hang.
+    /// `recovery.within` after the quiet period, and an embedded store does not hang.
     /// Default: true.
     pub nodes_serve: bool,
     /// Every workload, driver and `exec` step exits with its required status. Default: true.
@@ -91,9 +91,9 @@ pub(super) enum RawPropertyName {
     Reachable(Located<String>),
     /// No log line matches.
     Unreachable(Located<String>),
-    /// After the last phase, all faults are healed and the command is retried until it succeeds.
+    /// After healing and the quiet period, the command is retried until it succeeds.
     Eventually(Located<String>),
-    /// The command succeeds after all faults are healed and all other commands have exited.
+    /// The command succeeds after healing, the quiet period and all other commands.
     Finally(Located<String>),
 }
 

@@ -194,7 +194,7 @@ pub(super) struct StepTiming {
     at: Time,
     /// A failpoint: the step fires at this event, at or after `at`. Default: the step fires at `at`.
     when: Option<RawFailpoint>,
-    /// Undo the step after this duration. Default: the step is not undone.
+    /// Undo the step after this duration. Default: a fault lasts until healing, after the last phase.
     r#for: Option<Time>,
 }
 

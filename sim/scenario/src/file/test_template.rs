@@ -67,9 +67,9 @@ pub(super) enum RawTestCommandName {
     SingletonDriver(Located<String>),
     /// Runs at any time while drivers run.
     Anytime(Located<String>),
-    /// May end a run, after drivers are killed and all faults are healed.
+    /// May end a run, after drivers are killed, and after healing and the quiet period.
     Eventually(Located<String>),
-    /// May end a run, after all commands have exited and all faults are healed.
+    /// May end a run, after all commands have exited, and after healing and the quiet period.
     Finally(Located<String>),
 }
 

@@ -4,6 +4,8 @@
 //! The outline has the same shape for Compose and Kubernetes, so validation need not distinguish
 //! them. Out of scope: the data needed to run the system.
 
+use std::time::Duration;
+
 use squall_chaos::SelectablePod;
 use squall_compose::plan as compose;
 use squall_host::{Diagnostic, Origin};
@@ -33,6 +35,8 @@ pub struct SystemOutline {
     /// Differences from the real system that make a simulated run inconclusive.
     pub unsupported: Vec<Diagnostic>,
     pub containers: Vec<ContainerInfo>,
+    /// The longest time that a health check, readiness probe or liveness probe needs to report a failure.
+    pub detection_time: Duration,
     /// Orchestrator-specific terms for error messages.
     pub terms: ManifestTerms,
 }
@@ -151,6 +155,10 @@ impl SystemOutline {
         });
         let published = containers.iter().flat_map(|container| &container.published);
         let names = containers.iter().flat_map(|container| &container.names);
+        let checks =
+            plan.services.iter().filter_map(|service| Some(&service.healthcheck.as_ref()?.value));
+        let detection_times = checks.map(|it| detection_time(it.interval, it.timeout, it.retries));
+
         Self {
             units: with_peers(units, &pairs),
             nodes: Vec::new(),
@@ -163,6 +171,7 @@ impl SystemOutline {
             warnings: plan.warnings.clone(),
             unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
+            detection_time: detection_times.max().unwrap_or_default(),
             terms: COMPOSE,
         }
     }
@@ -196,6 +205,10 @@ impl SystemOutline {
             let (name, namespace) = (&service.name, &service.namespace);
             format!("{name}.{namespace}.svc.cluster.local")
         });
+        let containers = plan.workloads.iter().flat_map(|workload| &workload.template.containers);
+        let probes = containers.flat_map(|it| it.readiness.iter().chain(&it.liveness));
+        let detection_times = probes.map(|it| detection_time(it.period, it.timeout, it.failures));
+
         Self {
             units: with_peers(units, &pairs),
             nodes: nodes.to_vec(),
@@ -208,6 +221,7 @@ impl SystemOutline {
             warnings: plan.warnings.clone(),
             unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
+            detection_time: detection_times.max().unwrap_or_default(),
             terms: KUBERNETES,
         }
     }
@@ -223,6 +237,11 @@ impl OutlineUnit {
         };
         Self { name: name.to_owned(), programs, pods, ..Self::default() }
     }
+}
+
+/// Returns the longest time from a failure to the end of the last of `retries` checks, plus one interval.
+fn detection_time(interval: Duration, timeout: Duration, retries: u32) -> Duration {
+    interval.saturating_add(timeout).saturating_mul(retries).saturating_add(interval)
 }
 
 /// Fills in the `peers` of each service or workload from the dependency `pairs`, in both

@@ -5,26 +5,26 @@ use std::sync::Arc;
 use squall_check::verdict::{ClientRules, Control, Rules};
 use squall_container::SKIPPED;
 
-use super::{OutlineUnit, ScenarioPlan};
+use super::{OutlineUnit, ScenarioPlan, SystemOutline};
 use crate::file::client::StatusRange;
-use crate::file::load::final_paces;
+use crate::file::load::last_paces;
 use crate::file::{Located, Scenario};
 use crate::timeline::Timeline;
 
 impl Scenario {
-    /// Returns the settings that affect the verdict, without the defaults that depend on the system.
-    pub fn rules(&self) -> Rules {
-        let clients = self.clients.iter().zip(final_paces(self)).map(|(client, pace)| {
+    /// Returns the settings that affect the verdict, without the defaults that depend on the workloads.
+    pub fn rules(&self, outline: &SystemOutline) -> Rules {
+        let clients = self.clients.iter().zip(last_paces(self)).map(|(client, pace)| {
             let is_ignored =
                 |status: &u16| StatusRange::any_contains(&client.ignore_status, *status);
             ClientRules {
                 name: client.name.value.clone(),
-                is_on_at_end: pace.is_some(),
+                has_load: pace.is_some(),
                 ignored_statuses: (100..600).filter(is_ignored).collect(),
             }
         });
         Rules {
-            recovery: self.recovery,
+            recovery: self.recovery.map(|it| it.with_detection_time(outline.detection_time)),
             exits: self.exits.iter().map(|(name, rule)| (name.value.clone(), *rule)).collect(),
             no_crash: self.default_properties.no_crash,
             no_oom_kill: self.default_properties.no_oom_kill,
@@ -49,7 +49,7 @@ impl Scenario {
 impl ScenarioPlan {
     /// Returns the settings that affect the verdict.
     pub fn rules(&self) -> Rules {
-        let mut rules = self.scenario.rules();
+        let mut rules = self.scenario.rules(&self.outline);
         rules.lacks_workload &= self.workloads.is_empty();
         if self.scenario.negative_control.is_none() && !self.scenario.has_own_checks() {
             rules.negative_control = self.services_without_commands();

@@ -41,9 +41,13 @@ enum Unserved {
 
 impl Workload<'_> {
     /// Repeats the final operations until all succeed and `is_decided` returns true. Its argument is
-    /// the time since they first succeeded. Gives up if they keep failing for the startup timeout.
-    pub async fn finish(&self, is_decided: impl Fn(Duration) -> bool) -> WorkloadEnd {
-        let (start, limit) = (Instant::now(), self.startup_timeout);
+    /// the time since they first succeeded. Gives up if they keep failing for `limit`.
+    pub async fn finish(
+        &self,
+        limit: Duration,
+        is_decided: impl Fn(Duration) -> bool,
+    ) -> WorkloadEnd {
+        let start = Instant::now();
         let had_written = self.state.lock().last_write.is_some();
         let mut clients = BTreeMap::new();
         for client in self.node_clients() {
@@ -82,9 +86,24 @@ impl Workload<'_> {
         }
         let hung = self.state.lock().hung.clone().map(|(f, time)| Unserved::Hung(f, time));
         WorkloadEnd {
-            serving_failure: hung.or(unserved).map(|it| self.serving_failure(it, had_written)),
+            serving_failure: hung
+                .or(unserved)
+                .map(|it| self.serving_failure(it, had_written, limit)),
             untested_reason: self.untested_reason(had_written),
         }
+    }
+
+    /// Waits until every node serves a read, or for `limit`.
+    pub async fn wait_for_nodes(&self, limit: Duration) {
+        let start = Instant::now();
+        let waits = self.node_clients().iter().map(async |client| {
+            while self.check_ready(&mut *client.lock().await).await.is_err()
+                && start.elapsed() < limit
+            {
+                pause_since(start).await;
+            }
+        });
+        join_all(waits).await;
     }
 
     /// Performs a `cas` if each earlier one was indeterminate. It is rare, so faults alone can cause that.
@@ -152,12 +171,16 @@ impl Workload<'_> {
     }
 
     /// `had_written` is true if a write succeeded during the phases.
-    fn serving_failure(&self, unserved: Unserved, had_written: bool) -> ServingFailure {
+    fn serving_failure(
+        &self,
+        unserved: Unserved,
+        had_written: bool,
+        limit: Duration,
+    ) -> ServingFailure {
         let alternative_cause = self.alternative_cause(&unserved, had_written);
-        let startup_timeout = self.startup_timeout;
         let (class, node, limit, error) = match unserved {
-            Unserved::Write(error) => ("write".to_owned(), None, startup_timeout, error),
-            Unserved::Read(node, error) => ("read".to_owned(), node, startup_timeout, error),
+            Unserved::Write(error) => ("write".to_owned(), None, limit, error),
+            Unserved::Read(node, error) => ("read".to_owned(), node, limit, error),
             Unserved::Hung(f, time) => {
                 (format!("`{f}`"), None, time, NoResponse::TimedOut(time).into())
             }

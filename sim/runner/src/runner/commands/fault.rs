@@ -52,19 +52,8 @@ impl CommandRunner<'_> {
         let has_run = !matches!(result, Err(Unsuccessful::NotStarted(_)));
         if has_run && !exec.undo.is_empty() {
             let command = in_shell(format!("undo {label}"), &exec.undo);
-            if let Ok(_waiter) = undo.await {
-                self.undo_fault(&command, result.is_ok()).await;
-            } else {
-                self.remaining_undos.lock().push((command, result.is_ok()));
-            }
-        }
-    }
-
-    /// Runs the `undo` commands whose signal was dropped.
-    pub(in crate::runner) async fn undo_remaining(&self) {
-        let remaining = std::mem::take(&mut *self.remaining_undos.lock());
-        for (command, was_injected) in remaining {
-            self.undo_fault(&command, was_injected).await;
+            let _waiter = undo.await;
+            self.undo_fault(&command, result.is_ok()).await;
         }
     }
 

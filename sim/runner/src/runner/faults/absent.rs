@@ -49,7 +49,7 @@ impl FaultInjector<'_> {
         })
     }
 
-    fn pods_named(&self, target: &str) -> Vec<PodHosts> {
+    pub(super) fn pods_named(&self, target: &str) -> Vec<PodHosts> {
         let hosts = self.hosts_named(target);
         let mut pods = self.runner.system.members();
         pods.retain(|pod| hosts.contains(&pod.host));
@@ -91,7 +91,10 @@ fn is_restarting(pod: &PodHosts, record: &RunRecord) -> bool {
 }
 
 /// Returns a pod's events since its last start, latest first.
-fn since_start<'a>(pod: &PodHosts, record: &'a RunRecord) -> impl Iterator<Item = &'a Event> {
+pub(super) fn since_start<'a>(
+    pod: &PodHosts,
+    record: &'a RunRecord,
+) -> impl Iterator<Item = &'a Event> {
     latest_first(pod, record).take_while(|event| **event != Event::ContainerStarted)
 }
 

@@ -1,73 +1,95 @@
-//! Heals all faults, when a program requests that or a run ends, and evaluates the properties that
-//! end a run.
+//! The ending of a run and of each experiment: heal, wait until quiet, evaluate the properties, and make
+//! the final reads. The checks of a scenario do not affect what is healed, or when.
 
 use std::time::Duration;
 
 use futures::StreamExt;
-use squall_chaos::ChaosPodPhase;
+use squall_check::verdict::Rules;
 use squall_container::hosts::HostId;
 use squall_record::{Event, PropertyKind, micros};
-use squall_scenario::file::{PropertySchedule, ScenarioClient};
+use squall_scenario::file::ScenarioClient;
 use squall_scenario::timeline::{Timeline, TimelinePart};
-use tokio::time::{Instant, sleep, timeout};
+use squall_workload::generated::Stage;
+use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{STEP_TIMEOUT, ScenarioRun};
+use super::{STEP_TIMEOUT, ScenarioRun, StepInProgress};
 use crate::runner::commands::RunStage;
 
-/// Maximum time to wait for all containers to be ready before a property is evaluated once.
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
-const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const DEPENDENCY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Minimum time between the last fault or repair and a property that is evaluated once. A container
-/// without a health check counts as ready before its program has recovered.
-pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(10);
+/// The scope of an ending.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// The quiet period and the reads only decide whether the next experiment begins.
+    Experiment,
+    Run,
+}
 
 impl ScenarioRun<'_> {
-    /// Undoes every fault that is active, whether or not its step has `for`.
-    pub(super) fn heal_all(&mut self) {
-        self.heal_all_but_outages();
-        let steps = self.faults.restore_containers();
-        self.begin(steps);
+    /// Runs the ending. Returns true if the system became quiet and the history checkers pass.
+    pub(super) async fn end(&mut self, ending: Ending, rules: &Rules) -> bool {
+        self.heal().await;
+        let healed_us = *self.healed_us.get_or_insert(micros(self.runner.platform.now()));
+
+        let is_quiet = match ending {
+            Ending::Experiment => self.wait_until_quiet(rules, healed_us).await,
+            Ending::Run => self.run_quiet_period(rules, healed_us).await,
+        };
+        if ending == Ending::Experiment && (!is_quiet || self.has_failed(rules)) {
+            return false;
+        }
+
+        self.evaluate_properties(ending, rules).await;
+        self.make_final_reads(ending, is_quiet).await && is_quiet
     }
 
-    /// Undoes every fault except the steps without `for` that stop or pause a container.
-    pub(super) fn heal_all_but_outages(&mut self) {
+    /// Ends the scenario, and waits for its clients and commands.
+    pub(super) async fn end_scenario(&mut self, timeline: &Timeline) {
+        let runner = self.runner;
+        self.generated.inspect(|generated| generated.enter(Stage::Stopped));
+        self.cancel_failpoints();
+
+        // An experiment has waited for its own clients.
+        let last = timeline.parts.last().filter(|_| self.experiments.is_empty());
+        self.finish_clients(&last.map(|part| self.clients_of(part)).unwrap_or_default()).await;
+        self.sessions.finish_tallies();
+        runner.journal.record_event(runner.platform.now(), "scenario", Event::ScenarioEnded);
+        self.run_until(sleep(Duration::from_millis(1))).await; // what follows has a later timestamp
+
+        // A fault may block a command. A workload that requests its own faults relies on them until it ends.
+        if self.requested_ids.is_empty() {
+            self.heal().await;
+        }
+        self.run_until(self.commands.workloads_ended()).await;
+        self.queue.close();
+        self.start_requested();
+
+        // As in Antithesis, drivers are killed before an `eventually` property, but not a `finally` one.
+        let has = |kind| runner.scenario.properties.iter().any(|one| one.kind == kind);
+        let kills_drivers = has(PropertyKind::Eventually) && !has(PropertyKind::Finally);
+        self.commands.enter(if kills_drivers { RunStage::Ending } else { RunStage::Draining });
+        self.heal().await;
+        self.generated.inspect(|generated| generated.enter(Stage::Healed));
+        self.undo_signals.clear();
+        while self.command_futures.next().await.is_some() {}
+    }
+
+    /// Undoes every fault that is active, whether or not its step has `for`. With `waits`, it leaves the
+    /// services whose dependencies are not ready.
+    pub(super) fn start_healing(&mut self, waits: bool) {
+        // A scale-down or a drain must complete before it is undone.
+        if self.in_progress.is_empty() {
+            let steps = self.faults.restore_capacity();
+            self.begin(steps);
+        }
+
         self.cancel_failpoints();
         self.undo_started(|_| true);
         for event in std::mem::take(&mut self.unscheduled_undos) {
             self.execute(&event);
         }
-        let steps = self.faults.heal_active();
+        let steps = self.faults.heal_all(waits);
         self.begin(steps);
-    }
-
-    /// Heals all faults, and waits until the containers that steps stopped have been started.
-    pub(super) async fn heal_and_wait(&mut self) {
-        self.heal_all();
-        self.wait_for_healing().await;
-    }
-
-    pub(super) async fn wait_for_healing(&mut self) {
-        self.commands.undo_remaining().await;
-        while let Ok(Some(done)) = timeout(STEP_TIMEOUT, self.step_futures.next()).await {
-            self.done(done);
-        }
-        self.recorder.addresses_changed();
-        self.faults.hosts_changed();
-    }
-
-    /// Waits for the clients to exit, ends the scenario, and heals its faults.
-    ///
-    /// A container that a step stopped without `for` stays down, because its restart could return
-    /// data that the remaining system has lost.
-    pub(super) async fn end_and_heal(&mut self, timeline: &Timeline) {
-        // An experiment has waited for its own clients.
-        let last = timeline.parts.last().filter(|_| self.experiments.is_empty());
-        self.finish_clients(&last.map(|part| self.clients_of(part)).unwrap_or_default()).await;
-        self.sessions.finish_tallies();
-        self.end_scenario().await;
-        self.heal_all_but_outages();
-        self.wait_for_healing().await;
     }
 
     /// Returns the hosts of the clients that send requests in `part`.
@@ -78,94 +100,76 @@ impl ScenarioRun<'_> {
 
     /// Waits for clients to complete their iterations. Returns false if one has not exited.
     pub(super) async fn finish_clients(&mut self, hosts: &[HostId]) -> bool {
-        let (runner, slack) = (self.runner, self.runner.request_deadline());
+        let runner = self.runner;
         let longest = runner.scenario.clients.iter().map(ScenarioClient::max_iteration_duration);
-        let limit = longest.max().unwrap_or_default().saturating_add(slack).max(STEP_TIMEOUT);
-        if self.are_clients_idle
-            && !runner.wait_for_exits(hosts, limit).await
-            && !runner.stop_clients(hosts).await
-        {
+        let limit = longest.max().unwrap_or_default().saturating_add(runner.request_deadline());
+        let exit = async {
+            runner.wait_for_exits(hosts, limit.max(STEP_TIMEOUT)).await
+                || runner.stop_clients(hosts).await
+        };
+
+        if self.are_clients_idle && !self.run_until(exit).await {
             self.are_clients_idle = false;
             self.report_running_client();
         }
         self.are_clients_idle
     }
 
-    /// Records [`Event::ScenarioEnded`] once. Everything that follows has a later timestamp.
-    pub(super) async fn end_scenario(&mut self) {
-        let (journal, now) = (&self.runner.journal, self.runner.platform.now());
-        if !journal.with(|events, _| events.iter().any(|it| it.event == Event::ScenarioEnded)) {
-            journal.record_event(now, "scenario", Event::ScenarioEnded);
-            sleep(Duration::from_millis(1)).await;
+    /// Heals all faults, and waits for the steps that are in progress.
+    async fn heal(&mut self) {
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        loop {
+            self.start_healing(true);
+            self.finish_steps().await;
+            if !self.faults.waits_for_dependency() || Instant::now() >= deadline {
+                break;
+            }
+            self.run_until(sleep(DEPENDENCY_POLL_INTERVAL)).await;
         }
+
+        // This also undoes the steps that were in progress.
+        self.start_healing(false);
+        self.finish_steps().await;
+        self.recorder.addresses_changed();
+        self.faults.hosts_changed();
     }
 
-    /// Heals all faults if a property or a pending operation needs that, and waits for top-level
-    /// workloads. Then stops starting commands, and kills the drivers if there is an `eventually`
-    /// but no `finally` property.
-    pub(super) async fn prepare_ending(&mut self) {
-        let has = |kind| self.runner.scenario.properties.iter().any(|one| one.kind == kind);
-        let (has_eventually, has_finally) =
-            (has(PropertyKind::Eventually), has(PropertyKind::Finally));
-        let generated = self.runner.scenario.generated_workload.as_ref();
-        let has_no_timeout = generated.is_some_and(|workload| workload.timeout().is_none());
-        let needs_healing = has_eventually || has_finally || has_no_timeout;
-        // A workload that requests its own faults relies on them until it ends.
-        if needs_healing && self.requested_ids.is_empty() {
-            self.heal_all();
-        }
-        let commands = self.commands;
-        if commands.has_workloads() {
-            self.run_until(commands.workloads_ended()).await;
-        }
-        self.queue.close();
-        self.start_requested();
-        self.cancel_failpoints();
-        if needs_healing && !self.requested_ids.is_empty() {
-            self.heal_all();
-        }
-        let kills_drivers = has_eventually && !has_finally;
-        commands.enter(if kills_drivers { RunStage::Ending } else { RunStage::Draining });
-    }
-
-    /// Evaluates the `eventually` and `finally` properties, in that order.
-    pub(super) async fn run_ending(&mut self) {
-        let mut has_waited = false;
-        for kind in [PropertyKind::Eventually, PropertyKind::Finally] {
-            for property in self.runner.scenario.properties.iter().filter(|one| one.kind == kind) {
-                if property.schedule() == Some(PropertySchedule::Once) && !has_waited {
-                    wait_for_recovery(self.runner).await;
-                    has_waited = true;
-                }
-                self.commands.run_property(property).await;
+    async fn finish_steps(&mut self) {
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        while !self.in_progress.is_empty() {
+            tokio::select! {
+                biased;
+                Some(done) = self.step_futures.next() => self.done(done),
+                Some(()) = self.command_futures.next() => {}
+                () = sleep_until(deadline) => break,
             }
         }
+        for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
+            self.fail_step(
+                &what,
+                &format!("the step was still running {STEP_TIMEOUT:?} after healing"),
+            );
+        }
     }
-}
 
-/// Returns the time of the last fault or repair, if the run had a fault.
-pub(super) fn last_change_us(runner: &crate::Runner) -> Option<u64> {
-    runner.journal.with(|events, _| {
-        let has_faults = events.iter().any(|event| event.is_fault());
-        let last = events.iter().rev().find(|event| event.is_fault() || event.is_repair());
-        last.filter(|_| has_faults).map(|event| event.at_us)
-    })
-}
+    async fn evaluate_properties(&mut self, ending: Ending, rules: &Rules) {
+        let all = &self.runner.scenario.properties;
+        let kinds = [PropertyKind::Eventually, PropertyKind::Finally];
+        let properties =
+            Vec::from_iter(kinds.iter().flat_map(|kind| all.iter().filter(|it| it.kind == *kind)));
+        // A workload can outlast an experiment, and the properties may depend on its end.
+        let has_workloads = self.commands.has_workloads() || self.generated.is_some();
+        if properties.is_empty() || (ending == Ending::Experiment && has_workloads) {
+            return;
+        }
 
-pub(super) async fn wait_for_recovery(runner: &crate::Runner) {
-    let Some(last_change_us) = last_change_us(runner) else {
-        return;
-    };
-    let elapsed_us = micros(runner.platform.now()).saturating_sub(last_change_us);
-    sleep(RECOVERY_TIME.saturating_sub(Duration::from_micros(elapsed_us))).await;
-    let is_ready = || {
-        runner.system.members().iter().all(|pod| {
-            matches!(pod.member.phase, ChaosPodPhase::Succeeded | ChaosPodPhase::Failed)
-                || runner.journal.is_ready(&pod.member.name)
-        })
-    };
-    let deadline = Instant::now() + READY_TIMEOUT;
-    while !is_ready() && Instant::now() < deadline {
-        sleep(READY_POLL_INTERVAL).await;
+        // A generated workload sends no requests in the quiet period, so wait until its nodes serve reads.
+        if let Some(generated) = self.generated {
+            self.run_until(generated.wait_for_nodes(rules.recovery.unwrap_or_default().within.0))
+                .await;
+        }
+        for property in properties {
+            self.run_until(self.commands.run_property(property)).await;
+        }
     }
 }

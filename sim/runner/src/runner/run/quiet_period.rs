@@ -1,91 +1,154 @@
-//! Continues a run under a light load after healing, until `services-recover` can be decided.
+//! Continues a run under load after healing, until `services-recover` can be decided.
 
-use std::ops::Range;
 use std::time::Duration;
 
-use squall_check::verdict::{Control, Rules, needs_quiet_period, quiet_period_left};
+use squall_check::verdict::{
+    Control, Recovery, Rules, is_quiet, needs_quiet_period, quiet_period_left,
+};
+use squall_container::hosts::HostId;
 use squall_record::micros;
-use squall_scenario::file::load::final_paces;
+use squall_scenario::file::load::last_paces;
 use squall_scenario::file::{RequestPace, ScenarioClient};
-use squall_scenario::timeline::{ClientSchedule, PaceStretch, Timeline};
+use squall_scenario::timeline::{ClientSchedule, PaceStretch};
 use squall_workload::client;
 use tokio::time::{Instant, sleep};
 
 use super::ScenarioRun;
 
-/// The shortest time between two iterations of a client in the quiet period.
-const INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The shortest time between two iterations of a client under reduced load.
+const REDUCED_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The shortest extension. A client sends nothing if its first timer fires after the end.
-const EXTENSION_MIN: Duration = Duration::from_millis(100);
+/// The most iterations of a client in the quiet seconds under reduced load.
+const REDUCED_ITERATIONS: u32 = 32;
+
+/// The shortest time between two evaluations of the record.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The end of the quiet period in which a client whose load was turned off is idle, so that asynchronous
+/// work can complete.
+const DRAIN_TIME: Duration = Duration::from_secs(10);
+
+/// The length of a schedule that lasts until its client is stopped.
+const UNTIL_STOPPED: Duration = Duration::from_hours(7 * 24);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Load {
+    /// Every client, with the last rate that it had.
+    Full,
+    /// One user of every client.
+    Reduced,
+}
 
 impl ScenarioRun<'_> {
-    /// Heals the faults, and returns the quiet period if the run has one.
-    pub(super) async fn run_quiet_period(&mut self, timeline: &Timeline) -> Option<Range<u64>> {
+    /// Runs and records the quiet period, if the run has one. Returns false if the system did not become quiet.
+    pub(super) async fn run_quiet_period(&mut self, rules: &Rules, healed_us: u64) -> bool {
         let runner = self.runner;
-        let (rules, control) = (&runner.scenario.rules(), runner.scenario.control);
-        let is_needed = || needs_quiet_period(rules, &runner.journal.timeline());
-        if !control.map_or_else(is_needed, |it| it == Control::Baseline) {
-            return None;
-        }
-        let recovery = rules.recovery?;
-        self.end_and_heal(timeline).await;
         runner.journal.reports().has_healed = true;
-        let healed_us = self.healed_us.unwrap_or(micros(runner.platform.now()));
-        match control {
-            Some(_) => self.extend(recovery.duration_max(), INTERVAL_MIN).await,
-            None => self.wait_until_quiet(rules, healed_us, INTERVAL_MIN).await,
-        }
-        self.are_clients_idle.then(|| healed_us..micros(runner.platform.now()))
-    }
 
-    /// Extends the run until it has been quiet for `recovery.quiet`, or `recovery.within` has passed.
-    pub(super) async fn wait_until_quiet(
-        &mut self,
-        rules: &Rules,
-        healed_us: u64,
-        interval_min: Duration,
-    ) {
-        while self.are_clients_idle {
-            let (timeline, period_us) =
-                (self.runner.journal.timeline(), healed_us..micros(self.runner.platform.now()));
-            let left = self
-                .recorder
-                .with_requests(|requests| quiet_period_left(rules, &timeline, requests, period_us));
-            if left.is_zero() {
-                return;
+        let is_quiet = match (runner.scenario.control, rules.recovery) {
+            (Some(Control::Baseline), Some(recovery)) => {
+                for (load, time) in
+                    [(Load::Reduced, recovery.within.0), (Load::Full, recovery.quiet())]
+                {
+                    let hosts = self.start_load(load, time);
+                    self.run_until(sleep(time)).await;
+                    self.stop_load(&hosts).await;
+                }
+                true
             }
-            self.extend(left.max(EXTENSION_MIN), interval_min).await;
+            (None, _) if needs_quiet_period(rules, &runner.journal.timeline()) => {
+                self.wait_until_quiet(rules, healed_us).await
+            }
+            _ => return true,
+        };
+
+        self.quiet_period_us =
+            self.are_clients_idle.then(|| healed_us..micros(runner.platform.now()));
+        is_quiet
+    }
+
+    /// Continues until the system has been quiet for `recovery.quiet`. Returns false if that does not
+    /// begin within `recovery.within`.
+    pub(super) async fn wait_until_quiet(&mut self, rules: &Rules, healed_us: u64) -> bool {
+        while self.are_clients_idle
+            && let Some((load, time)) = self.next_load(rules, healed_us)
+        {
+            let hosts = self.start_load(load, time);
+            self.run_until(sleep(time)).await;
+            // An overloaded system would recover during an interruption of the full load.
+            while load == Load::Full
+                && let Some((Load::Full, time)) = self.next_load(rules, healed_us)
+            {
+                self.run_until(sleep(time)).await;
+            }
+            self.stop_load(&hosts).await;
+        }
+
+        is_quiet(rules, &self.record_so_far(), healed_us..micros(self.runner.platform.now()))
+    }
+
+    /// Returns the current load and its minimum duration. `None` ends the period.
+    fn next_load(&self, rules: &Rules, healed_us: u64) -> Option<(Load, Duration)> {
+        let timeline = self.runner.journal.timeline();
+        let left = self.recorder.with_settled(|requests, until_us| {
+            quiet_period_left(rules, &timeline, requests, healed_us..until_us.max(healed_us))
+        });
+
+        let reduced = rules.recovery?.quiet().saturating_sub(Recovery::SHORT_QUIET);
+        if left > reduced {
+            Some((Load::Full, POLL_INTERVAL.max(left - reduced)))
+        } else {
+            (!left.is_zero()).then_some((Load::Reduced, POLL_INTERVAL.max(left)))
         }
     }
 
-    /// Runs one user of each client whose load was on at the end of the last phase.
-    async fn extend(&mut self, duration: Duration, interval_min: Duration) {
-        let (scenario, start, mut hosts) = (&self.runner.scenario, Instant::now(), Vec::new());
-        let paces = final_paces(scenario).into_iter().filter(|_| self.are_clients_idle);
-        for ((one, host), pace) in scenario.clients.iter().zip(self.clients).zip(paces) {
-            let pace = match pace {
-                Some(RequestPace::Open { period }) => {
-                    RequestPace::Open { period: period.max(interval_min) }
+    /// Starts the clients for at least `time`, and returns their hosts.
+    fn start_load(&self, load: Load, time: Duration) -> Vec<HostId> {
+        let scenario = &self.runner.scenario;
+        let quiet = self.runner.rules().recovery.unwrap_or_default().quiet();
+        let interval = REDUCED_INTERVAL.max(quiet / REDUCED_ITERATIONS);
+        let clients = scenario.clients.iter().zip(self.clients).zip(last_paces(scenario));
+
+        let mut hosts = Vec::new();
+        for ((one, host), last) in clients.filter(|_| self.are_clients_idle) {
+            let (users, pace, to) = match (load, last) {
+                (_, None) => continue,
+                (Load::Full, Some((pace, _))) => (one.users, pace, UNTIL_STOPPED),
+                (Load::Reduced, Some((pace, true))) => (1, reduce(pace, interval), UNTIL_STOPPED),
+                (Load::Reduced, Some((pace, false))) => {
+                    (1, reduce(pace, interval), time.saturating_sub(DRAIN_TIME))
                 }
-                Some(RequestPace::Closed { pause }) => {
-                    RequestPace::Closed { pause: pause.max(interval_min) }
-                }
-                None => continue,
             };
-            let schedule = ClientSchedule::Stretches(vec![PaceStretch {
-                from: Duration::ZERO,
-                to: duration,
-                pace,
-            }]);
-            let (one, shift) =
-                (ScenarioClient { users: 1, ..one.clone() }, client::ClientShift::default());
-            let program =
-                client::program(&one, &schedule, shift, start, self.recorder, &self.sessions);
-            self.runner.platform.start_client(*host, &program);
+            let stretch = PaceStretch { from: Duration::ZERO, to, pace };
+            let schedule = ClientSchedule::Stretches(vec![stretch]);
+            self.start_client(&ScenarioClient { users, ..one.clone() }, *host, &schedule);
             hosts.push(*host);
         }
-        self.run_until(sleep(duration)).await;
-        self.finish_clients(&hosts).await;
+        hosts
+    }
+
+    async fn stop_load(&mut self, hosts: &[HostId]) {
+        hosts.iter().for_each(|host| self.runner.platform.stop_client(*host));
+        self.finish_clients(hosts).await;
+    }
+
+    /// Starts a client whose schedule begins now.
+    pub(super) fn start_client(
+        &self,
+        one: &ScenarioClient,
+        host: HostId,
+        schedule: &ClientSchedule,
+    ) {
+        let shift = client::ClientShift::default();
+        let program =
+            client::program(one, schedule, shift, Instant::now(), self.recorder, &self.sessions);
+        self.runner.platform.start_client(host, &program);
+    }
+}
+
+fn reduce(pace: RequestPace, interval: Duration) -> RequestPace {
+    match pace {
+        RequestPace::Open { period } => RequestPace::Open { period: period.max(interval) },
+        RequestPace::Closed { pause } => RequestPace::Closed { pause: pause.max(interval) },
     }
 }

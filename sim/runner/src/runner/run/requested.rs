@@ -21,7 +21,7 @@ impl ScenarioRun<'_> {
             match action {
                 _ if waiter.is_closed() => {} // the request has timed out
                 RequestedAction::Steps(steps) => steps.iter().for_each(|it| self.start_step(it)),
-                RequestedAction::HealAll => self.heal_all(),
+                RequestedAction::HealAll => self.start_healing(false),
             }
             self.waiter = None;
             for error in &self.run_errors[known_errors..] {
