@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use squall_record::{
-    Event, Fault, HttpResult, Invariant, Line, LinkFault, Outcome, ProcessAction, RejectedSyscall,
+    Event, Fault, HttpResult, Invariant, Line, Outcome, ProcessAction, RejectedSyscall,
     RejectionKind, RunRecord, State, StateChange, TimedEvent, UnmetProperty,
 };
 use squall_units::Time;
@@ -23,7 +23,7 @@ struct Case {
 
 impl Case {
     fn new(end_s: u64) -> Self {
-        let client = ClientRules { name: "load".into(), is_on_at_end: true, ..Default::default() };
+        let client = ClientRules { name: "load".into(), has_load: true, ..Default::default() };
         let rules = Rules { clients: vec![client], ..Rules::default() };
         let mut record = record((0..end_s).map(ok).collect());
         (record.quiet_period_us, record.ended_us) = (Some(20 * S..end_s * S), Some(end_s * S));
@@ -116,6 +116,10 @@ impl Case {
     }
 }
 
+fn wipe() -> Fault {
+    Fault::Damage(serde_json::from_str(r#""wipe""#).unwrap())
+}
+
 fn baseline() -> Case {
     Case::new(170)
 }
@@ -130,13 +134,12 @@ fn failed_check_takes_precedence_over_one_without_an_answer() {
 
 #[test]
 fn crash_fails_unless_its_own_disk_had_a_fault() {
-    let damage = || Fault::Damage(serde_json::from_str(r#""wipe""#).unwrap());
     let crash = |run: Case| run.restart(12, 139);
     assert_eq!(crash(Case::new(60)).verdict(), "failed no-crash");
     assert_eq!(crash(Case::new(60).rule("api", ExitRule::Allowed)).verdict(), "failed no-crash");
-    assert_eq!(crash(Case::new(60).step("db", 5, damage())).verdict(), "failed no-crash");
-    assert_eq!(crash(Case::new(60).step("api", 15, damage())).verdict(), "failed no-crash");
-    assert_eq!(crash(Case::new(60).step("api", 5, damage())).verdict(), "passed");
+    assert_eq!(crash(Case::new(60).step("db", 5, wipe())).verdict(), "failed no-crash");
+    assert_eq!(crash(Case::new(60).step("api", 15, wipe())).verdict(), "failed no-crash");
+    assert_eq!(crash(Case::new(60).step("api", 5, wipe())).verdict(), "passed");
     assert_eq!(Case::new(60).event("api", 5, Event::OomKilled).verdict(), "failed no-oom-kill");
 }
 
@@ -166,10 +169,10 @@ fn client_must_recover_in_time_unless_it_has_errors_at_the_end_of_the_baseline()
     };
     assert_eq!(edited(|it| it.recovery = None), "passed");
     assert_eq!(edited(|it| it.clients[0].ignored_statuses = vec![503]), "passed");
-    assert_eq!(edited(|it| it.clients[0].is_on_at_end = false), "passed");
+    assert_eq!(edited(|it| it.clients[0].has_load = false), "passed");
     let longer = |it: &mut Rules| {
         let [quiet, within] = [10, 130].map(|seconds| Time(Duration::from_secs(seconds)));
-        it.recovery = Some(Recovery { quiet, within });
+        it.recovery = Some(Recovery { quiet: Some(quiet), within });
     };
     assert_eq!(edited(longer), "passed");
 }
@@ -233,37 +236,70 @@ fn container_may_stop_only_without_an_error_and_as_in_the_baseline() {
 }
 
 #[test]
-fn permanent_fault_exempts_its_target_the_clients_and_health_checks() {
-    let run = Case::new(60).step("db", 5, ProcessAction::Kill).exit("db", 5, 137, false);
-    let run = run.errors(5..60).state("api", 6, false, false);
+fn baseline_exempts_only_its_own_kinds_of_errors() {
+    let lookups = |mut run: Case| {
+        (0..170).step_by(5).for_each(|at| run.record.requests[at as usize] = status(at, 404));
+        run
+    };
+    let baseline = lookups(baseline());
+    assert_eq!(lookups(Case::with_kill(170).errors(5..100)).against(&baseline), "passed");
+    let run = lookups(Case::with_kill(170).errors(5..170));
+    assert_eq!(run.against(&baseline), "failed services-recover");
+}
+
+#[test]
+fn only_damaged_files_exempt_their_container_the_clients_and_health_checks() {
+    let killed = Case::new(170).step("db", 5, ProcessAction::Kill).exit("db", 5, 137, false);
+    let killed = killed.errors(5..170).state("api", 6, false, false);
+    assert_eq!(killed.against(&baseline()), "failed services-recover");
+    let paused = Case::new(170).step("db", 5, ProcessAction::Pause).errors(5..170);
+    assert_eq!(paused.against(&baseline()), "failed services-recover");
+
+    let run = killed.step("db", 6, wipe());
     assert_eq!(run.verdict(), "passed");
     assert_eq!(run.clone().exit("api", 8, 1, true).verdict(), "passed");
     assert_eq!(run.clone().exit("api", 7, 0, false).verdict(), "passed");
     assert_eq!(run.exit("api", 7, 1, false).verdict(), "failed services-recover");
-    let restarted = Case::with_kill(170).state("db", 8, false, false);
-    assert_eq!(restarted.against(&baseline()), "failed services-recover");
-    let paused = Case::new(170).step("db", 5, ProcessAction::Pause).errors(5..170);
-    assert_eq!(paused.against(&baseline()), "passed");
-    let killed = paused.clone().step("db", 8, ProcessAction::Kill).exit("db", 8, 137, true);
-    assert_eq!(killed.start("db", 9).against(&baseline()), "failed services-recover");
-    let resumed = paused.step("db", 8, ProcessAction::Unpause);
-    assert_eq!(resumed.against(&baseline()), "failed services-recover");
-    let scaled = Case::new(170).step("api", 5, Fault::Scale(3)).exit("api", 7, 1, false);
-    assert_eq!(scaled.verdict(), "failed services-recover");
-    let unpowered = Case::new(170).step("db", 5, Fault::PowerOff).errors(5..170);
-    assert_eq!(unpowered.step("db", 8, ProcessAction::Unpause).against(&baseline()), "passed");
-    let partitioned = Case::new(170).step("db", 5, LinkFault::Cut).errors(5..170);
-    assert_eq!(partitioned.against(&baseline()), "failed services-recover");
 }
 
 #[test]
-fn pause_is_permanent_until_all_its_containers_are_resumed() {
-    let mut run = Case::new(170).step("both", 5, ProcessAction::Pause).errors(5..170);
-    run.record.events.last_mut().unwrap().targets = vec!["api".into(), "db".into()];
-    let partial = run.step("db", 8, ProcessAction::Unpause);
-    assert_eq!(partial.against(&baseline()), "passed");
-    let resumed = partial.step("api", 9, ProcessAction::Unpause);
-    assert_eq!(resumed.against(&baseline()), "failed services-recover");
+fn quiet_seconds_default_to_the_detection_time_within_bounds() {
+    let quiet_s = |recovery: Recovery, detection_s| {
+        recovery.with_detection_time(Duration::from_secs(detection_s)).quiet().as_secs()
+    };
+    assert_eq!([0, 210, 3_600].map(|time_s| quiet_s(Recovery::default(), time_s)), [30, 210, 300]);
+    let quiet = Some(Time(Duration::from_secs(5)));
+    assert_eq!(quiet_s(Recovery { quiet, ..Recovery::default() }, 210), 5);
+}
+
+#[test]
+fn failure_of_liveness_or_the_baseline_names_its_setting() {
+    let help = |Case { rules, mut record }| {
+        apply(&rules, &mut record, |_| Ok::<_, ()>(ControlResult::default())).unwrap();
+        record.summary.invariants[0].help.clone().unwrap()
+    };
+    let exits = "`exits: {api: allowed}`";
+    assert!(help(Case::new(60).restart(10, 1)).contains(exits));
+    assert!(help(Case::with_kill(60).exit("api", 6, 1, false)).contains(exits));
+    assert!(help(Case::with_kill(170).errors(5..170)).contains("`recovery.within`"));
+
+    let mut run = Case::with_kill(170);
+    (5..170).for_each(|at| run.record.requests[at as usize] = status(at, 404));
+    assert!(help(run).contains("`ignore_status`"));
+}
+
+#[test]
+fn time_limit_of_the_negative_control_follows_the_duration_of_the_run() {
+    let limit_s = |duration_s: u64| {
+        let mut run = Case::new(duration_s + 30);
+        run.rules.negative_control = vec!["api".to_owned()];
+        run.record.quiet_period_us = Some(duration_s * S..(duration_s + 30) * S);
+        match decide(&run.rules, &run.record, &Controls::default()) {
+            Err(Control::Negative { command_timeout }) => command_timeout.as_secs(),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!([1, 20, 30, 900].map(limit_s), [8, 64, 64, 2_048]);
 }
 
 #[test]
@@ -309,7 +345,7 @@ fn system_that_never_serves_is_inconclusive() {
 fn checks_that_pass_in_the_negative_control_are_inconclusive() {
     let mut run = Case::new(20).declared("tests", Some(true));
     run.rules.negative_control = vec!["api".to_owned()];
-    assert_eq!(run.verdict(), "needs Negative");
+    assert_eq!(run.verdict(), "needs Negative { command_timeout: 64s }");
     assert_eq!(run.clone().declared("other", None).verdict(), "inconclusive");
     assert_eq!(run.against(&run), "inconclusive checks-can-fail");
     assert_eq!(run.against(&Case::new(20).declared("tests", Some(false))), "passed");

@@ -99,10 +99,15 @@ fn exit_after_a_fault_fails_only_if_the_baseline_has_one_too() {
 
 #[test]
 #[needs(GUESTS)]
-fn negative_control_ends_a_workload_after_five_minutes() {
-    for (seconds, verdict) in [(290, "inconclusive"), (310, "passed")] {
-        let scenario = format!("workload: {{service: tests, name: t, command: sleep {seconds}}}");
-        let run = run(&format!("sleeps-{seconds}"), "", "sleep 9999", &scenario);
+fn negative_control_limits_a_workload_by_its_normal_duration() {
+    for (name, command, verdict) in [
+        ("always-slow", "sleep 400", "inconclusive"),
+        ("slow-without-web", "http get web || sleep 6", "inconclusive"),
+        ("retries", "until http get web; do sleep 1; done", "passed"),
+        ("too-slow-without-web", "http get web || sleep 20", "passed"),
+    ] {
+        let scenario = format!("workload: {{service: tests, name: t, command: '{command}'}}");
+        let run = run(name, "", "sleep 9999", &scenario);
         assert_eq!(run.expect(verdict, "t exits with 0")["passed"], true);
     }
 }

@@ -133,7 +133,7 @@ fn database_satisfies_exactly_the_models_that_it_implements() {
         let marks = MODELS.map(|model| match run(&history, model) {
             Finding::Valid(_) => '.',
             Finding::Invalid(_) => 'x',
-            Finding::Inconclusive(_) => '?',
+            Finding::Inconclusive(_) | Finding::Missing { .. } => '?',
         });
         assert_eq!(String::from_iter(marks), violated, "{workload:?}");
     }

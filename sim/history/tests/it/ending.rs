@@ -36,7 +36,7 @@ fn with(events: &[TimedEvent]) -> impl Fn(&str) -> Finding {
 }
 
 #[test]
-fn read_after_a_permanent_fault_is_final() {
+fn read_after_an_unhealed_fault_is_final() {
     assert_verdicts(
         with(&[event(5, ProcessAction::Kill.into())]),
         &[

@@ -75,7 +75,7 @@ pub(crate) fn parse(text: &str) -> Vec<Operation> {
 pub(crate) fn verdict(finding: &Finding) -> String {
     match finding {
         Finding::Valid(_) => "valid".to_owned(),
-        Finding::Inconclusive(_) => "inconclusive".to_owned(),
+        Finding::Inconclusive(_) | Finding::Missing { .. } => "inconclusive".to_owned(),
         Finding::Invalid(all) => all.iter().map(|one| one.class).collect::<Vec<_>>().join(" "),
     }
 }
@@ -108,7 +108,9 @@ pub(crate) fn anomaly(finding: Finding) -> Anomaly {
 
 pub(crate) fn detail(finding: Finding) -> String {
     match finding {
-        Finding::Valid(detail) | Finding::Inconclusive(detail) => detail,
+        Finding::Valid(detail)
+        | Finding::Inconclusive(detail)
+        | Finding::Missing { reason: detail, .. } => detail,
         invalid => anomaly(invalid).detail,
     }
 }

@@ -82,7 +82,7 @@ async fn run_with(
         may_skip_experiments: false,
         branch: None,
     };
-    let rules = runner.scenario.rules();
+    let rules = runner.scenario.rules(&runner.outline);
     // Run the scenario as a separate task, as the engine does.
     let actual = tokio::spawn(runner.run()).await.unwrap();
     let measured = RunMeasurements {
@@ -138,9 +138,7 @@ invariants: [every-request-answered, {{recovers: {{within: 1s}}}}, balanced-afte
         (summary.seed, summary.phases[1].from_ms, summary.phases[1].to_ms),
         (3, 15_000, 25_000)
     );
-    let lines: Vec<String> = record
-        .events
-        .iter()
+    let lines: Vec<String> = scenario_events(&record)
         .map(|event| {
             format!(
                 "{} {} {} {:?}",
@@ -382,6 +380,11 @@ async fn steps(fake: &Arc<Fake>, more: &str, steps: &str) -> RunRecord {
     run_scenario(fake, &text).await
 }
 
+/// Returns the events before the end of the scenario.
+fn scenario_events(record: &RunRecord) -> impl Iterator<Item = &TimedEvent> {
+    record.events.iter().take_while(|one| one.event != Event::ScenarioEnded)
+}
+
 fn event_lines(record: &RunRecord) -> Vec<String> {
     let actual = record.events.iter();
     actual
@@ -450,7 +453,7 @@ async fn healing_one_overlapping_fault_leaves_the_others() {
         "{actual:#?}"
     );
     assert_eq!(
-        actual.last().unwrap(),
+        actual[actual.len() - 2],
         "9 network: NetworkChaos slow: delay 10ms + 1ms, 1% duplicates over: a towards b"
     );
 }
@@ -515,7 +518,7 @@ async fn host_faults_are_applied_and_healed() {
     );
     // A healed fault does not end a second time.
     let actual = event_lines(&record);
-    assert_eq!(actual.last().unwrap(), "7 network: healed", "{actual:#?}");
+    assert_eq!(actual[actual.len() - 2], "7 network: healed", "{actual:#?}");
     assert!(actual.contains(&"1 a: stress 2 x 50%".to_owned()), "{actual:#?}");
     assert!(actual.contains(&"4 a: stress 2 x 50% over".to_owned()), "{actual:#?}");
 }
@@ -643,9 +646,7 @@ phases:
         ]
     );
     assert_eq!(progress.len(), 5, "{progress:?}");
-    let actual: Vec<String> = record
-        .events
-        .iter()
+    let actual: Vec<String> = scenario_events(&record)
         .map(|event| format!("{} {} {}", event.at_us / 1000 - 5000, event.host, event.event))
         .collect();
     assert_eq!(
@@ -725,7 +726,7 @@ async fn start_fails_on_a_powered_off_host() {
 ",
     )
     .await;
-    assert_eq!(fake.state.lock().unwrap().acts, []);
+    assert_eq!(fake.state.lock().unwrap().acts.len(), 1, "only healing starts it");
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
     let actual = record.events.iter().map(|one| one.event.to_string());
     assert!(
@@ -766,10 +767,8 @@ async fn kubernetes_steps_become_kubectl_commands() {
             "b lost power, 0 off before",
         ]
     );
-    assert_eq!(state.power, [(2, false)]);
-    let actual: Vec<(String, Cause)> = record
-        .events
-        .iter()
+    assert_eq!(state.power, [(2, false), (2, true)]);
+    let actual: Vec<(String, Cause)> = scenario_events(&record)
         .map(|one| (format!("{} {}", one.host, one.event), one.event.cause()))
         .collect();
     let one = |text: &str, kind| (text.to_owned(), kind);
@@ -864,7 +863,8 @@ async fn role_resolves_to_the_only_pod_with_the_hostname_in_the_log() {
         let roles = "roles: {leader: {among: db, last_logged: I lead}}";
         let text = format!("      - start: {started}\n      - {{at: 1s, kill: leader}}");
         let record = steps(&fake, roles, &text).await;
-        assert_eq!(Vec::from_iter(&fake.state.lock().unwrap().dead), killed);
+        let kills = record.events.iter().filter(|one| one.event.is(ProcessAction::Kill));
+        assert_eq!(Vec::from_iter(kills.map(|one| one.host.as_str())), killed);
         let is_ambiguous = record.summary.invariants.iter().any(|it| it.detail.contains("2 pods"));
         assert_eq!(is_ambiguous, killed.is_empty());
     }
@@ -1048,7 +1048,9 @@ async fn disabling_a_default_property_removes_only_its_failure() {
         for event in [Event::ContainerExited(139), Event::OomKilled] {
             record.events.push(TimedEvent { event, ..record.events[0].clone() });
         }
-        let rules = Scenario::read("x.yaml".into(), &format!("{HEAD}{setting}")).unwrap().rules();
+        let rules = Scenario::read("x.yaml".into(), &format!("{HEAD}{setting}"))
+            .unwrap()
+            .rules(&Default::default());
         let Ok(()) =
             verdict::apply(&rules, &mut record, |_| Ok::<_, Infallible>(Default::default()));
         let failed = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
@@ -1139,7 +1141,7 @@ invariants: [{{recovers: {{within: 1s}}}}, no-failed-request{counter}]
         assert_eq!(invariants[..2], without.summary.invariants[..2]);
         assert_eq!(record.summary.phases, without.summary.phases);
         assert_eq!(invariants[2].passed, Some(passed), "{invariants:?}");
-        assert!(!record.events.iter().any(|one| one.event.is(ProcessAction::Start)));
+        assert_eq!(record.events, without.events);
         let final_reads = record.requests.len() - without.requests.len();
         assert_eq!((final_reads > 0, final_reads == 1), (true, passed));
     }
@@ -1162,7 +1164,7 @@ invariants: [{{counter: {{from: 9, allow_duplicates: true}}}}]
 }
 
 #[tokio::test(start_paused = true)]
-async fn hung_workload_is_awaited_once_before_a_checker_heals_the_faults() {
+async fn hung_workload_is_awaited_once_after_healing() {
     let program = Program::new(ProgramInfo::default(), |_: Host, _: Shutdown| {
         std::future::pending::<Result<(), std::convert::Infallible>>()
     });
@@ -1171,7 +1173,7 @@ async fn hung_workload_is_awaited_once_before_a_checker_heals_the_faults() {
     let fake = Fake::new();
     let record = run_with(&fake, &text, Arc::new(()), vec![workload]).await;
     let healed = record.events.iter().find(|one| one.is_repair()).unwrap();
-    assert!(healed.at_us > 600_000_000, "{healed:?}");
+    assert!(healed.at_us < 11_000_000, "{healed:?}");
     assert_eq!(record.summary.verdict, Verdict::Failed);
     assert!(fake.start.elapsed() < Duration::from_secs(1200));
 }
@@ -1203,7 +1205,7 @@ async fn final_healing_undoes_a_command_fault_without_a_duration() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn killed_containers_are_started_if_final_reads_fail() {
+async fn killed_containers_are_started_before_the_final_reads() {
     let text = counter_scenario("{at: 1s, kill: [a, b]}", "");
     let record = run_scenario(&Fake::new(), &text).await;
     let start = record.events.iter().find(|one| one.event.is(ProcessAction::Start)).unwrap();
@@ -1221,12 +1223,54 @@ async fn scenario_ends_before_the_finally_commands() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn decided_checker_needs_no_further_reads() {
-    let text = counter_scenario("", "")
-        .replace("think_time: 1m, operation: {f: read", "rate: 1/s, operation: {f: read");
-    let record = run_scenario(&Fake::new(), &text).await;
-    let end = record.events.iter().find(|one| one.event == Event::ScenarioEnded).unwrap();
-    assert!(record.requests.iter().all(|one| one.sent_us <= end.at_us));
+async fn properties_follow_the_quiet_period_and_change_no_fault() {
+    let faults =
+        "{at: 1s, kill: a}, {at: 2s, cordon: agent-0}, {at: 3s, partition: {between: a, and: b}}";
+    let without = run_scenario(&Fake::new(), &counter_scenario(faults, "")).await;
+    let properties = "properties: [{finally: done, service: b, command: [check]}]";
+    let record = run_scenario(&Fake::new(), &counter_scenario(faults, properties)).await;
+
+    let steps = |record: &RunRecord| {
+        Vec::from_iter(record.events.iter().filter(|it| it.event.is_fault_or_heal()).cloned())
+    };
+    assert_eq!(steps(&record), steps(&without));
+    let repairs = record
+        .events
+        .iter()
+        .filter(|it| it.is_repair())
+        .map(|it| format!("{} {}", it.host, it.event));
+    assert_eq!(Vec::from_iter(repairs), ["agent-0 uncordoned", "network healed", "a started"]);
+
+    let property = record.summary.invariants.iter().find(|it| it.name == "done").unwrap();
+    let evaluated_us = property.property.as_ref().unwrap().example.as_ref().unwrap().at_us;
+    assert!(evaluated_us >= record.quiet_period_us.as_ref().unwrap().end);
+    assert!(evaluated_us <= record.requests.last().unwrap().sent_us, "the final reads come last");
+}
+
+#[tokio::test(start_paused = true)]
+async fn quiet_period_begins_with_every_client_at_its_last_rate() {
+    let text = "
+scenario: fake
+system: {compose: c.yml}
+clients:
+  - {name: on, get: 'http://localhost:8080/', rate: 20/s}
+  - {name: off, get: 'http://localhost:8080/', rate: 1/s}
+  - {name: never, get: 'http://localhost:8080/', rate: 1/s}
+phases:
+  - {phase: one, for: 2s, load: {off: 10/s, never: off}}
+  - {phase: two, for: 2s, load: {off: off}, steps: [{kill: a}]}
+";
+    let record = run_scenario(&Fake::new(), text).await;
+    let healed_us = record.quiet_period_us.as_ref().unwrap().start;
+    let counts = |from_s: u64, to_s: u64| {
+        let period_us = healed_us + from_s * 1_000_000..healed_us + to_s * 1_000_000;
+        let sent = record.requests.iter().filter(|it| period_us.contains(&it.sent_us));
+        ["on", "off", "never"]
+            .map(|name| sent.clone().filter(|it| it.client.as_str() == name).count())
+    };
+    assert_eq!(counts(0, 3), [60, 30, 0]);
+    assert_eq!(counts(10, 19), [9, 9, 0]);
+    assert_eq!(counts(21, 30), [9, 0, 0]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -144,7 +144,7 @@ fn valid_scenario_file_is_parsed_into_the_values_it_specifies() {
         ]
     );
     let [quiet, within] = [3, 9].map(|seconds| Duration::from_secs(seconds).into());
-    assert_eq!(scenario.rules().recovery, Some(Recovery { quiet, within }));
+    assert_eq!(scenario.recovery, Some(Recovery { quiet: Some(quiet), within }));
 }
 
 /// Returns a valid scenario prefix followed by `more`, which starts at line 6.

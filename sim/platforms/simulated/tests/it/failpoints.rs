@@ -63,10 +63,11 @@ fn events(record: &RunRecord) -> Vec<String> {
     record.events.iter().map(|timed| timed.event.to_string()).collect()
 }
 
-/// Returns the guest's log lines, without the ticks, separated by `|`.
+/// Returns the guest's log lines before healing, without the ticks, separated by `|`.
 fn log(record: &RunRecord) -> String {
-    let lines =
-        record.log.lines.iter().filter(|it| it.host.as_str() == "test-db-1" && it.text != "tick");
+    let end_us = record.summary.phases[0].to_ms * 1_000;
+    let lines = record.log.lines.iter().take_while(|it| it.at_us <= end_us);
+    let lines = lines.filter(|it| it.host.as_str() == "test-db-1" && it.text != "tick");
     lines.map(|line| format!("{}|", line.text)).collect()
 }
 

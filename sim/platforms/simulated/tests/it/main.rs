@@ -6,6 +6,7 @@ extern crate squall_test_harness;
 
 mod calls;
 mod common;
+mod ending;
 mod failpoints;
 mod flows;
 mod kubernetes;

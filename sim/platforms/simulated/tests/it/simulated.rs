@@ -158,7 +158,7 @@ invariants: [every-request-answered]
         record.summary.notes,
         [
             "every request of lost failed before the first fault\nlast request: refused",
-            "notes-two-1: nothing listens on port 81, but clients connected to it 154 times; it listens on 80"
+            "notes-two-1: nothing listens on port 81, but clients connected to it 277 times; it listens on 80"
         ]
     );
 }

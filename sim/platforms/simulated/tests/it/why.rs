@@ -134,7 +134,7 @@ phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 /// Runs a client at 10 requests per second and returns the trace of the slowest request.
 fn slowest(test: &str, get: &str, steps: &str) -> (RunRecord, RequestTrace) {
     let (plan, record) = run_scenario(test, &format!("get: '{get}', rate: 10/s"), steps);
-    let requests = record.requests.iter().enumerate();
+    let requests = record.counted_requests().enumerate();
     let (slowest, _) = requests.max_by_key(|(_, request)| request.latency_us).unwrap();
     // This fails if observing the run changes it.
     let mut traces =
