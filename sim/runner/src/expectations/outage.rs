@@ -52,7 +52,8 @@ fn longest_of_client_us(from_us: u64, to_us: u64, mut requests: Vec<&RequestReco
         if request.is_ok() {
             let start_us = first_sent_us.max(request.ended_us()).max(from_us);
             longest_us = longest_us.max(end_us.saturating_sub(start_us));
-            end_us = request.ended_us();
+            let is_earlier = request.sent_us < from_us;
+            end_us = if is_earlier { request.ended_us().min(to_us) } else { request.ended_us() };
         }
         first_sent_us = first_sent_us.min(request.sent_us);
     }
@@ -107,6 +108,7 @@ mod tests {
     #[test]
     fn request_of_an_earlier_phase_counts_while_it_is_pending() {
         assert_eq!(outage(&[("a", 90, 200, 504), ("b", 100, 1, 200)]), Some(("a".into(), 100)));
+        assert_eq!(outage(&[("a", 90, 200, 200)]), Some(("a".into(), 100)));
         assert_eq!(outage(&[("a", 90, 15, 504), ("b", 100, 1, 200)]), Some(("a".into(), 5)));
     }
 
