@@ -179,3 +179,17 @@ invariants: [set: {lag: 70m}]";
         assert!(!record.events.iter().any(|it| it.event.is(ProcessAction::Pause)));
     }
 }
+
+#[test]
+fn system_runs_before_a_read_at_which_the_lag_has_expired_early() {
+    // The lag begins with the first write, ten minutes before the final reads. It has expired at the
+    // read that follows the first timer.
+    let scenario = "
+clients:
+  - {name: writer, post: 'http://app/${id}', think_time: 1m, operation: {f: add, value: '${id}'}}
+  - {name: reader, get: 'http://app/', think_time: 1m, operation: {f: read, value: '$[*]'}}
+phases: [{phase: one, for: 10m}]
+invariants: [set: {lag: 1h}]";
+    let record = run("queue", "environment: {DELAYS_S: '3400 100'}", scenario);
+    assert_eq!(record.summary.verdict, Verdict::Passed);
+}

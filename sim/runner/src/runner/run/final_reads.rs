@@ -90,15 +90,23 @@ impl ScenarioRun<'_> {
             }
 
             let next = deadline.min(Instant::now() + delay);
+            let mut undecided = check(self.runner, self.recorder, end_us);
+            undecided.retain(|it| !is_decided(std::slice::from_ref(it)));
+            // A checker counts its lag from a write or a repair, so it can expire before the deadline.
+            let mut lags =
+                undecided.iter().map(|(_, reads)| reads.lag.map_or(Duration::ZERO, |it| it.0));
+            let may_expire =
+                next == deadline || lags.any(|lag| self.recorder.scenario_start() + lag <= next);
+
             // Skipping time would suppress the retries during an outage, and the work on a backlog.
-            let missing = count_missing(&check(self.runner, self.recorder, end_us));
+            let missing = count_missing(&undecided);
             let is_stalled = missing.zip(missing_before).is_some_and(|(now, before)| now >= before);
             missing_before = missing;
             if is_quiet && is_stalled {
-                self.skip_idle_time(next, deadline).await;
+                self.skip_idle_time(next, if may_expire { next } else { deadline }).await;
             }
             self.run_until(sleep_until(next)).await;
-            if next == deadline && !self.has_recovered_from_skips() {
+            if may_expire && !self.has_recovered_from_skips() {
                 return;
             }
         }
@@ -139,10 +147,9 @@ fn is_decided(results: &[(Invariant, FinalReads)]) -> bool {
         .all(|(result, reads)| result.passed.is_some_and(|passed| passed || reads.lag.is_some()))
 }
 
-/// Returns the number of writes that the undecided checkers wait for, or `None` if one does not count them.
+/// Returns the total number of missing writes, or `None` if a checker does not report that metric.
 fn count_missing(results: &[(Invariant, FinalReads)]) -> Option<i64> {
-    let undecided = results.iter().filter(|it| !is_decided(std::slice::from_ref(it)));
-    undecided.map(|(result, _)| result.metrics.get(MISSING_METRIC)).sum()
+    results.iter().map(|(result, _)| result.metrics.get(MISSING_METRIC)).sum()
 }
 
 /// Returns the current result of each invariant that needs final reads. `end_us` replaces the end of a

@@ -17,13 +17,13 @@ use super::ScenarioRun;
 /// The shortest pause.
 const PAUSE_MIN: Duration = Duration::from_secs(60);
 
-/// The time for which the system runs after a pause, and after the last one. Celery needs up to 100 s to
+/// The running time between pauses, and before a decisive read. Celery needs up to 100 s to
 /// restore a message whose visibility timeout has expired.
 const RUNNING_TIME: Duration = Duration::from_secs(20);
 const LAST_RUNNING_TIME: Duration = Duration::from_secs(150);
 
 impl ScenarioRun<'_> {
-    /// Skips part of the time until the `next` read, if possible. The last read is at `deadline`.
+    /// Skips part of the time until the `next` read, if possible. A read at `deadline` may decide a checker.
     pub(super) async fn skip_idle_time(&mut self, next: Instant, deadline: Instant) {
         let runner = self.runner;
         let scenario = &runner.scenario;
@@ -47,7 +47,7 @@ impl ScenarioRun<'_> {
         act(ProcessAction::Unpause).await;
     }
 
-    /// Returns false if time was skipped and a container is not ready, so that a pause may have lost a write.
+    /// Returns false if time was skipped and a container is not ready. A pause may then have caused a loss.
     pub(super) fn has_recovered_from_skips(&self) -> bool {
         let runner = self.runner;
         let timeline = runner.journal.timeline();
