@@ -106,8 +106,8 @@ pub(super) struct RawScenario {
     /// Configures or turns off the properties that every run checks. Default: all are on.
     #[serde(serialize_with = "changes")]
     default_properties: Option<Located<DefaultProperties>>,
-    /// The quiet period that must follow healing, or `false` for none, unless a property needs one. Default: at least 30s that begin within
-    /// 120s.
+    /// The quiet period that must follow healing, or `false` for none, unless a property needs one.
+    /// Default: at least 30s that begin within 120s.
     recovery: Option<Located<Either<bool, Recovery>>>,
     /// Whether services or containers are meant to exit: `{SERVICE: never}` or `{SERVICE: allowed}`.
     /// Names may contain `*`. Default: an exit with an error fails the run if it also occurs without

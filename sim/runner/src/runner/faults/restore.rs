@@ -75,7 +75,8 @@ impl FaultInjector<'_> {
         self.stopped.iter().chain(powered_off).any(|name| self.lacks_dependency(name))
     }
 
-    /// Kubernetes has no start order, and is the only orchestrator with nodes.
+    /// Returns true if a Compose service depends on one that is not ready. Kubernetes, the only
+    /// orchestrator with nodes, has no start order.
     fn lacks_dependency(&self, target: &str) -> bool {
         let outline = &self.runner.outline;
         let own = outline
