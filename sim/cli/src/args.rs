@@ -13,7 +13,7 @@ use crate::compare::args::CompareArgs;
 use crate::exit::{CommandExit, bad_input};
 use crate::init::InitArgs;
 use crate::inspect::InspectArgs;
-use crate::options::{Format, duration};
+use crate::options::{ExecutionArgs, Format};
 use crate::output::OutputArgs;
 use crate::permissions::PermissionArgs;
 use crate::replay::{self, ExpectedRun, ReplayArgs};
@@ -176,6 +176,18 @@ impl CliCommand {
         }
     }
 
+    pub(crate) fn execution(&self) -> ExecutionArgs {
+        match self {
+            Self::Run(RunArgs { execution, .. })
+            | Self::Shrink(ShrinkArgs { execution, .. })
+            | Self::Why(WhyArgs { execution, .. })
+            | Self::Compare(CompareArgs { execution, .. }) => *execution,
+            Self::Sweep(args) if args.cluster.is_used() => args.cluster.defaults(args.execution),
+            Self::Sweep(args) => args.execution,
+            _ => ExecutionArgs::default(),
+        }
+    }
+
     /// Returns true if the command simulates containers or removes their files.
     pub(crate) fn has_containers(&self) -> bool {
         match self {
@@ -288,9 +300,6 @@ pub(crate) struct RunArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub(crate) format: Format,
-    /// Number of parallel runs of experiments, which does not affect the result [default: the number of cores]
-    #[arg(long, value_name = "N")]
-    pub(crate) jobs: Option<std::num::NonZeroUsize>,
     /// Repeat the run in a second process and report the first event that differs
     #[arg(long)]
     pub(crate) check_determinism: bool,
@@ -310,6 +319,8 @@ pub(crate) struct RunArgs {
     #[arg(long, hide = true, value_name = "PID")]
     pub(crate) parent: Option<i32>,
     #[command(flatten)]
+    pub(crate) execution: ExecutionArgs,
+    #[command(flatten)]
     pub(crate) reports: ReportOutputs,
 }
 
@@ -325,7 +336,7 @@ Exit status:
   254 invalid arguments, input or output path   255 simulator error, or the result does not replay";
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = SHRINK_EXAMPLES, mut_arg("file", |arg| arg.help("A scenario or manifests, a record from `squall run --record`, or results from `squall sweep --output`")))]
+#[command(after_help = SHRINK_EXAMPLES, mut_arg("max_time", |arg| arg.default_value("10m")), mut_arg("file", |arg| arg.help("A scenario or manifests, a record from `squall run --record`, or results from `squall sweep --output`")))]
 pub(crate) struct ShrinkArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
@@ -335,17 +346,10 @@ pub(crate) struct ShrinkArgs {
     /// Maximum number of candidate scenarios to run
     #[arg(long, value_name = "RUNS", default_value_t = SHRINK_RUNS)]
     pub(crate) max_runs: u64,
-    /// Write the smallest scenario so far and exit within this real time
-    #[arg(long, value_name = "LIMIT", default_value = "10m", value_parser = duration)]
-    pub(crate) max_time: Duration,
-    /// Number of parallel runs, which does not affect the result [default: the number of cores]
-    #[arg(long, value_name = "N")]
-    pub(crate) jobs: Option<std::num::NonZeroUsize>,
-    /// Real time after which a run is killed and counts as hung
-    #[arg(long, value_name = "LIMIT", default_value = "120s", value_parser = duration)]
-    pub(crate) run_timeout: Duration,
     #[command(flatten)]
     pub(crate) failure: FailureArg,
+    #[command(flatten)]
+    pub(crate) execution: ExecutionArgs,
 }
 
 /// The defaults of `squall shrink`.

@@ -4,14 +4,13 @@ use squall_image::Cleaned;
 use squall_platform_kubernetes::ClusterContext;
 use squall_testbed::images;
 
-use crate::docker;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr, setup_error};
 
 pub(crate) fn clean(context: Option<&str>) -> CommandResult {
     let cluster = ClusterContext::choose(context);
     if context.is_none() && cluster.is_err() {
         // Without a local cluster, only Docker can have leftovers.
-        return print_reports([docker::clean()]);
+        return print_reports([clean_docker()]);
     }
     let context = cluster.map_err(bad_input)?;
     let name = context.name();
@@ -20,7 +19,14 @@ pub(crate) fn clean(context: Option<&str>) -> CommandResult {
     // Sweeps need permissions in only one namespace, so this can succeed although the above failed.
     let sweeps =
         squall_sweep::cluster::clean(name).map_err(|error| format!("sweeps on {name}: {error}"));
-    print_reports([docker::clean(), runs, sweeps])
+    print_reports([clean_docker(), runs, sweeps])
+}
+
+fn clean_docker() -> Result<squall_platform_common::CleanupReport, String> {
+    #[cfg(feature = "docker")]
+    return squall_platform_docker::clean().map_err(|error| error.to_string());
+    #[cfg(not(feature = "docker"))]
+    Err(crate::platform::NO_DOCKER.to_owned())
 }
 
 fn print_reports<const N: usize>(

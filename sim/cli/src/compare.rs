@@ -62,12 +62,12 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
             &args.selection,
             paths,
             &context.programs,
-            context.frontend(),
+            context.frontend.clone(),
         )
         .map_err(context.reject(&args.file))?;
         let plans = versions.each_ref();
         let plans = plans.map(|version| (&*version.name, &version.testbed));
-        let mut runs = runs::run_all(args, &plans)?.into_iter();
+        let mut runs = runs::run_all(args, context, &plans)?.into_iter();
         let runs = versions.each_ref().map(|_| runs.next().unwrap_or_default());
         let tolerance = tolerance(&versions[0].testbed.base().scenario);
         let differences = VersionDifferences::new(&runs, &tolerance);

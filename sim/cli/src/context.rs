@@ -1,33 +1,48 @@
 //! The shared context of commands. Opens the FILE argument as a testbed, and prints the errors.
 
+use std::num::NonZeroUsize;
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Instant;
 
 use squall_host::Diagnostics;
 use squall_record::{Invocation, Replay, Selection, option_words};
 use squall_scenario::ProgramRegistry;
 use squall_scenario::file::relocate;
+use squall_sweep::{Executor, Stop};
 use squall_testbed::{Frontend, OpenError, PlannedRun, Project, Testbed};
 
 use crate::args::SelectedRun;
 use crate::excerpt::reject_project;
-use crate::exit::{CommandExit, inconclusive, print_stderr, reject_input, simulator_error};
+use crate::exit::{
+    CommandExit, inconclusive, print_stderr, reject_input, simulator_error, stopped,
+};
+use crate::interrupt::InterruptSignal;
 use crate::record::reject_as_scenario;
-use crate::terminal;
 
 #[derive(Clone)]
 pub(crate) struct Context {
     pub(crate) programs: ProgramRegistry,
     pub(crate) invocation: Invocation,
+    pub(crate) frontend: Arc<dyn Frontend>,
+    pub(crate) jobs: Option<NonZeroUsize>,
 }
 
 impl Context {
     pub(crate) fn with_programs(&self, programs: ProgramRegistry) -> Self {
-        Self { programs, invocation: self.invocation.clone() }
+        Self { programs, ..self.clone() }
     }
 
-    pub(crate) fn frontend(&self) -> Arc<dyn Frontend> {
-        terminal::frontend(&self.invocation)
+    /// Returns an executor. While it exists, a termination signal stops its pools instead of the process.
+    pub(crate) fn executor(&self) -> Result<Executor, CommandExit> {
+        let default = Executor::new(self.frontend.clone());
+        let interrupt = InterruptSignal::new().map_err(simulator_error)?;
+        Ok(Executor {
+            jobs: self.jobs.unwrap_or(default.jobs),
+            interrupt: Some(Rc::new(interrupt)),
+            ..default
+        })
     }
 
     pub(crate) fn project(
@@ -36,7 +51,7 @@ impl Context {
         selection: &Selection,
     ) -> Result<Project, Diagnostics> {
         reject_as_scenario(file)?;
-        Project::read(file, selection, &self.programs, self.frontend())
+        Project::read(file, selection, &self.programs, self.frontend.clone())
     }
 
     pub(crate) fn simulated(
@@ -49,7 +64,7 @@ impl Context {
 
     pub(crate) fn real(&self, file: &Path, selection: &Selection) -> Result<Testbed, OpenError> {
         reject_as_scenario(file).map_err(Diagnostics::from)?;
-        Testbed::open_real(file, selection, &self.programs, self.frontend())
+        Testbed::open_real(file, selection, &self.programs, self.frontend.clone())
     }
 
     /// Opens the testbed of a simulated run, and plans the run. Prints any error.
@@ -81,6 +96,9 @@ impl Context {
     /// Returns a function that prints why `file` cannot be opened.
     pub(crate) fn reject(&self, file: &Path) -> impl Fn(OpenError) -> CommandExit + Copy {
         move |error| match error {
+            _ if self.frontend.deadline().is_some_and(|end| Instant::now() >= end) => {
+                stopped(Stop::Time)
+            }
             OpenError::Invalid(errors) => reject_project(file, &self.programs)(errors),
             OpenError::Simulator(error) => simulator_error(error),
             OpenError::NoWorkingRequest(_) => inconclusive(format_args!("inconclusive: {error}")),

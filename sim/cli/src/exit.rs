@@ -11,6 +11,7 @@ use squall_record::Verdict;
 use squall_record::sweep::SweepVerdict;
 use squall_record::untrusted::printable;
 use squall_scenario::Secrets;
+use squall_sweep::Stop;
 
 /// The exit status of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,12 +55,7 @@ const ERROR: Style = AnsiColor::Red.on_default().bold();
 
 /// Prints an error and its chain of sources to stderr.
 pub(crate) fn print_error(error: &(dyn Error + 'static)) {
-    print_masked_error(error, &Secrets::default());
-}
-
-/// Like [`print_error`], for an error that may quote the project's files or another program.
-pub(crate) fn print_masked_error(error: &(dyn Error + 'static), secrets: &Secrets) {
-    let text = secrets.masked(&chain(error));
+    let text = Secrets::default().masked(&chain(error));
     // A failure to write to stderr cannot be reported.
     drop(writeln!(anstream::stderr().lock(), "{ERROR}error{ERROR:#}: {text}"));
 }
@@ -82,6 +78,15 @@ pub(crate) fn bad_input(message: impl Display) -> CommandExit {
 pub(crate) fn inconclusive(message: impl Display) -> CommandExit {
     print_stderr(message);
     CommandExit::Inconclusive
+}
+
+/// Prints why a search ended before it had a result.
+pub(crate) fn stopped(stop: Stop) -> CommandExit {
+    match stop {
+        Stop::Time => inconclusive(stop),
+        Stop::Interrupt => inconclusive("interrupted"),
+        Stop::Error(_) => simulator_error(stop),
+    }
 }
 
 /// Prints an error that prevents the command from starting.

@@ -8,20 +8,17 @@
 //! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
 //! | `replay` | `squall replay` and `--expect-trace` |
 //! | `sweep` | `squall sweep` |
-//! | `docker` | `--on docker` |
-//! | `kubernetes` | `--on kubernetes` |
+//! | `platform` | `--on docker` and `--on kubernetes` |
 //! | `clean` | `squall clean` |
 //! | `compare` | `squall compare` |
-//! | `parallel` | parallel runs in child processes |
 //! | `origin` | the details that reports add to a record |
 //! | `init` | `squall init` |
 //! | `context` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
-//! | `trials` | measures the failure rate of a finding, and verifies its fix |
 //! | `why` | `squall why` |
 //! | `inspect` | `squall inspect` |
 //! | `history` | `squall report --history` |
-//! | `terminal` | the progress output of a testbed |
+//! | `terminal` | the limits and the progress output of a testbed |
 //! | `manual` | `squall completions`, `squall man` |
 //! | `options` | options shared by several commands |
 //! | `permissions` | `--allow-path`, `--allow-env`, `--no-build`, `--pull` |
@@ -47,11 +44,6 @@ mod clean;
 mod compare;
 mod context;
 mod determinism;
-#[cfg(feature = "docker")]
-mod docker;
-#[cfg(not(feature = "docker"))]
-#[path = "docker/disabled.rs"]
-mod docker;
 mod excerpt;
 mod exit;
 mod files;
@@ -60,14 +52,13 @@ mod init;
 mod input;
 mod inspect;
 mod interrupt;
-mod kubernetes;
 mod manual;
 mod options;
 mod origin;
 mod outages;
 mod output;
-mod parallel;
 mod permissions;
+mod platform;
 mod record;
 mod replay;
 mod report;
@@ -78,7 +69,6 @@ mod stdin;
 mod sweep;
 mod terminal;
 mod text_stdout;
-mod trials;
 mod usage;
 mod validate;
 mod why;
@@ -171,15 +161,14 @@ impl Cli {
             }
         }
         let invocation = args.permissions.invocation();
+        let execution = args.command.execution();
+        let frontend = terminal::frontend(&invocation, execution);
         self.programs.permissions =
             args.permissions.into_permissions().map_err(exit::reject_input)?;
         self.programs.permissions.forbids_builds |= !args.command.may_build();
         let (permissions, pulls) = (self.programs.permissions.clone(), args.command.pull_mode());
-        self.programs.images = Some(ImageLookup::new(images::lookup(
-            permissions,
-            pulls,
-            terminal::frontend(&invocation),
-        )));
+        self.programs.images =
+            Some(ImageLookup::new(images::lookup(permissions, pulls, frontend.clone())));
         let is_simulation = args.command.has_containers();
         if is_simulation {
             squall_platform_simulated::become_root();
@@ -190,7 +179,8 @@ impl Cli {
             interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }
         self.programs.view = Some(ProjectView::default());
-        let context = &Context { programs: self.programs, invocation };
+        let context =
+            &Context { programs: self.programs, invocation, frontend, jobs: execution.jobs };
         let result = match args.command {
             CliCommand::Run(args) => run::run(&args, context),
             CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),

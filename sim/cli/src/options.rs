@@ -1,10 +1,12 @@
 //! Options and value parsers shared by several commands.
 
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::ValueEnum;
 use squall_scenario::units;
 use squall_sweep::SeedRange;
+use squall_testbed::child::ChildSettings;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -14,9 +16,44 @@ pub(crate) enum Format {
     Json,
 }
 
+/// How a command executes its runs.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(crate) struct ExecutionArgs {
+    /// Number of parallel runs, which does not affect the result [default: the number of cores]
+    #[arg(long, help_heading = "Execution", value_name = "N")]
+    pub(crate) jobs: Option<NonZeroUsize>,
+    /// End the whole command within this real time, such as 90s or 10m, with the results so far
+    #[arg(long, help_heading = "Execution", value_name = "LIMIT", value_parser = limit)]
+    pub(crate) max_time: Option<Duration>,
+    /// Real time after which one of several runs is killed and counts as hung [default: 30m]
+    #[arg(long, help_heading = "Execution", value_name = "LIMIT", value_parser = limit)]
+    pub(crate) run_timeout: Option<Duration>,
+    /// Memory limit for each of several runs, in MiB [default: 8192]
+    #[arg(long, help_heading = "Execution", value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
+    pub(crate) memory_limit: Option<u64>,
+}
+
+impl ExecutionArgs {
+    pub(crate) fn child_settings(&self) -> ChildSettings {
+        let default = ChildSettings::DEFAULT;
+        ChildSettings {
+            real_time: self.run_timeout.unwrap_or(default.real_time),
+            memory_bytes: self.memory_limit.map_or(default.memory_bytes, |mib| mib << 20),
+            ..default
+        }
+    }
+}
+
 /// Parses a duration in the syntax of scenario files.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     units::duration(text).map_err(|bad| format!("{}; {}", bad.message, bad.help))
+}
+
+fn limit(text: &str) -> Result<Duration, String> {
+    match duration(text) {
+        Ok(Duration::ZERO) => Err("the duration must be greater than zero".to_owned()),
+        read => read,
+    }
 }
 
 /// Limits the seeds of a command that keeps the result of every run in memory.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use squall_record::untrusted::printable;
-use squall_record::{PlatformKind, Replay, RunRecord, Selection, Signature, Verdict, option_words};
+use squall_record::{PlatformKind, Replay, RunRecord, Selection, Signature, Verdict};
 use squall_report::failure::FailureExplanation;
 use squall_report::text::{self, Verbosity};
 use squall_report::{json, page, request_trace};
@@ -30,7 +30,7 @@ use crate::exit::{
 };
 use crate::interrupt::OnSignal;
 use crate::options::Format;
-use crate::{determinism, docker, files, kubernetes, origin, replay};
+use crate::{determinism, files, origin, platform, replay};
 use live::{Header, LiveReport};
 use log_filter::LogFilter;
 use partial_log::PartialLog;
@@ -301,21 +301,11 @@ fn run_once(
             RunError::Trace { .. } => CommandExit::BadInput,
         }
     };
-    let mut run_options = Vec::new();
-    let mut record = match platform {
-        PlatformKind::Docker => {
-            run_options = option_words("--on", "docker");
-            docker::run(run, &options, progress).inspect_err(|_| print_partial_log())?
-        }
-        PlatformKind::Kubernetes => {
-            let context = kubernetes::context(args.context.as_deref())?;
-            run_options = kubernetes::replay_options(&context);
-            kubernetes::run(run, &context, &options, progress)
-                .inspect_err(|_| print_partial_log())?
-        }
-        PlatformKind::Simulation => {
-            run.simulate_with(&options, progress, None).map_err(report_error)?
-        }
+    let (mut record, run_options) = if is_simulated {
+        (run.simulate_with(&options, progress, None).map_err(report_error)?, Vec::new())
+    } else {
+        platform::run(run, (platform, args.context.as_deref()), &options, progress)
+            .inspect_err(|_| print_partial_log())?
     };
     drop(on_signal);
     finish_status();

@@ -7,31 +7,22 @@
 
 mod output;
 
-use std::collections::BTreeMap;
-use std::os::fd::AsFd;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use squall_explore::SystemLayout;
-use squall_explore::isolated::ChildLimits;
-use squall_explore::shrink::{
-    CheckFailure, RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario,
-};
+use squall_explore::shrink::{CheckFailure, ShrinkGoal, ShrinkStatistics, ShrunkScenario};
 use squall_record::Verdict;
 use squall_record::sweep::DistinctFailure;
 use squall_scenario::Scenario;
-use squall_sweep::SweepScenario;
 use squall_sweep::finding::Finding;
-use squall_sweep::shrink::{RunResult, ShrinkPool, Stop};
-use squall_testbed::Testbed;
+use squall_sweep::shrink::{RunResult, run_once, search};
+use squall_sweep::{Executor, Stop, SweepScenario};
 use squall_testbed::fingerprint::Fingerprint;
 
 use crate::args::{ShrinkArgs, reject_branch};
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, inconclusive, print_stderr, simulator_error};
-use crate::interrupt::InterruptSignal;
-use crate::trials::{self, TrialLimits};
-use crate::{parallel, replay};
+use crate::exit::{CommandExit, CommandResult, inconclusive, print_stderr, stopped};
+use crate::replay;
 use output::{FileContents, ShrunkFile};
 
 /// The error that [`minimize`] returns after a termination signal.
@@ -40,29 +31,19 @@ pub(crate) const INTERRUPTED: CommandExit = CommandExit::Inconclusive;
 /// Minimum number of runs between progress messages, unless the scenario has become smaller.
 const PROGRESS_INTERVAL: u64 = 25;
 
-/// The time reserved for the final replay is its expected duration times this factor, plus
-/// [`REPLAY_MARGIN`].
-const REPLAY_FACTOR: f64 = 1.25;
-const REPLAY_MARGIN: Duration = Duration::from_millis(200);
-
 /// Maximum number of trials with which `squall shrink` measures the failure rate.
 const TRIALS_MAX: u64 = 20;
 
 /// Runs `squall shrink`.
 pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
-    let deadline = Instant::now().checked_add(args.max_time);
-    let saved = match minimize(args, context)? {
+    let executor = context.executor()?;
+    let saved = match minimize(args, context, &executor)? {
         Ok(saved) => saved,
         Err(verdict) => return Ok(verdict.into()),
     };
-    let limits = TrialLimits {
-        runs: args.max_runs.saturating_sub(saved.runs).min(TRIALS_MAX),
-        deadline: deadline.map(|end| end.checked_sub(saved.run_time).unwrap_or_else(Instant::now)),
-        jobs: parallel::jobs(args.jobs),
-        child: ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() },
-    };
-    if limits.runs > 0 && limits.deadline.is_none_or(|end| Instant::now() < end) {
-        saved.measure(limits, &[], context)?;
+    let runs_max = args.max_runs.saturating_sub(saved.runs).min(TRIALS_MAX);
+    if runs_max > 0 {
+        saved.measure(&executor, runs_max, &[], context)?;
     }
     Ok(CommandExit::Failed)
 }
@@ -74,8 +55,6 @@ pub(crate) struct SavedFailure<'a> {
     source: SweepScenario,
     /// The number of runs that the search used.
     runs: u64,
-    /// The real time to reserve for a run of `source`.
-    run_time: Duration,
 }
 
 impl SavedFailure<'_> {
@@ -83,14 +62,15 @@ impl SavedFailure<'_> {
     /// known to have. Returns `None` for a simulator error, which is not a finding.
     pub(crate) fn measure(
         mut self,
-        limits: TrialLimits,
+        executor: &Executor,
+        runs_max: u64,
         failures: &[DistinctFailure],
         context: &Context,
     ) -> Result<Option<Finding>, CommandExit> {
         let finding = Finding::new(self.file.path.clone(), &self.contents.scenario, &self.source);
         let finding = finding.map_err(context.reject(Path::new(&self.source.file)))?;
         let Some(mut finding) = finding else { return Ok(None) };
-        let trials = trials::measure(&finding, limits)?;
+        let trials = finding.measure(executor, runs_max).map_err(stopped)?;
         let (failed, runs) = (trials.failed, trials.failed + trials.passed);
         if runs == 0 {
             print_stderr("failure rate: unknown; no trial had this failure or passed its check");
@@ -109,9 +89,9 @@ impl SavedFailure<'_> {
 pub(crate) fn minimize<'a>(
     args: &'a ShrinkArgs,
     context: &Context,
+    executor: &Executor,
 ) -> Result<Result<SavedFailure<'a>, Verdict>, CommandExit> {
     reject_branch(&args.run.selection)?;
-    let deadline = Instant::now().checked_add(args.max_time);
     let file = ShrunkFile::new(args, context)?;
     let (testbed, run) = context.plan(&args.run)?;
     let (plan, seed) = (&run.plan, run.seed);
@@ -125,13 +105,9 @@ pub(crate) fn minimize<'a>(
     (scenario.allow_failure, scenario.finding) = (None, None);
     scenario.seed = Some(seed);
     file.check_paths(&scenario)?;
-    let interrupt = InterruptSignal::new().map_err(simulator_error)?;
-    let mut pool =
-        ShrinkPool::new(args.run_timeout, deadline, interrupt.as_fd(), plan.secrets.clone());
-    let first =
-        pool.run_one(|| RunResult::simulate(&run)).map_err(simulator_error)?.map_err(|stop| {
-            inconclusive(format_args!("{stop} before the first run ended: nothing was shrunk"))
-        })?;
+    let first = run_once(executor, &testbed, || RunResult::simulate(&run)).map_err(|stop| {
+        inconclusive(format_args!("{stop} before the first run ended: nothing was shrunk"))
+    })?;
     print_problem(&first);
     if let Some(recorded) = &args.run.expected {
         recorded.warn_if_different(&first.trace_hash);
@@ -154,7 +130,6 @@ pub(crate) fn minimize<'a>(
     }
     let layout = SystemLayout::from_plan(plan);
     let goal = ShrinkGoal { failure, layout: &layout, runs_max: args.max_runs };
-    let mut shrinker = Shrinker::new(&scenario, goal);
     let source = SweepScenario {
         file: args.run.file.path.display().to_string(),
         selection: args.run.selection.clone(),
@@ -167,12 +142,18 @@ pub(crate) fn minimize<'a>(
         file.write(&contents).map(|()| contents)
     };
     // Guests can see the file in their directory, so it must exist during all further runs.
-    save(&shrinker.best(), &first)?;
-    pool.add_result(&scenario, &first);
-    let mut results = BTreeMap::from([(RunId::ORIGINAL, first.clone())]);
-    let stop = search(args, &source.testbed, &mut shrinker, &mut pool, &mut results)?;
-    let shrunk = shrinker.best();
-    let result = &results[&shrunk.run];
+    save(&squall_explore::shrink::Shrinker::new(&scenario, goal).best(), &first)?;
+    let mut printed: Option<(String, u64)> = None;
+    let (shrunk, result, stop) =
+        search(executor, &source.testbed, (&scenario, &first), goal, |now| {
+            if printed.as_ref().is_none_or(|(size, runs)| {
+                *size != now.size.to_string() || now.runs >= runs + PROGRESS_INTERVAL
+            }) {
+                print_stderr(format_args!("  {}", progress_message(now)));
+                printed = Some((now.size.to_string(), now.runs));
+            }
+        });
+    let result = &result;
     let mut contents = save(&shrunk, result)?;
     print_stderr(progress_message(&shrunk.statistics));
     if stop == Some(Stop::Interrupt) {
@@ -188,7 +169,7 @@ pub(crate) fn minimize<'a>(
     let mut may_differ = result.trace_hash == first.trace_hash;
     let mut expected = result.clone();
     loop {
-        let replayed = match pool.run_one(|| file.replay()).map_err(simulator_error)? {
+        let replayed = match run_once(executor, &source.testbed, || file.replay()) {
             Ok(replayed) => replayed,
             Err(stop) => {
                 file.report_unverified(stop, &expected)?;
@@ -205,62 +186,11 @@ pub(crate) fn minimize<'a>(
         contents = save(&shrunk, &replayed)?;
         expected = replayed;
     }
-    let (runs, run_time) =
-        (shrunk.statistics.runs, first.elapsed.mul_f64(REPLAY_FACTOR) + REPLAY_MARGIN);
-    Ok(Ok(SavedFailure { file, contents, source, runs, run_time }))
-}
-
-/// Runs candidates until the search ends, and adds their results to `results`. Returns the reason
-/// if it was stopped. Leaves enough time to replay the smallest scenario.
-fn search(
-    args: &ShrinkArgs,
-    testbed: &Testbed,
-    shrinker: &mut Shrinker<'_>,
-    pool: &mut ShrinkPool<'_>,
-    results: &mut BTreeMap<RunId, RunResult>,
-) -> Result<Option<Stop>, CommandExit> {
-    let jobs = parallel::jobs(args.jobs);
-    let mut printed = shrinker.best().statistics;
-    loop {
-        let requests = shrinker.next_runs(jobs);
-        // This also cancels the obsolete runs.
-        pool.set_runs(&requests, |candidate| {
-            // A candidate that cannot be planned counts as not failing.
-            let run = testbed.plan_scenario(candidate.clone());
-            run.map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
-        })
-        .map_err(simulator_error)?;
-        if requests.is_empty() {
-            return Ok(None);
-        }
-        let ShrunkScenario { run, statistics, .. } = shrinker.best();
-        if statistics.size.to_string() != printed.size.to_string()
-            || statistics.runs >= printed.runs + PROGRESS_INTERVAL
-        {
-            print_stderr(format_args!("  {}", progress_message(&statistics)));
-            printed = statistics;
-        }
-        match pool
-            .wait(results[&run].elapsed.mul_f64(REPLAY_FACTOR) + REPLAY_MARGIN)
-            .map_err(simulator_error)?
-        {
-            Ok((id, result)) => {
-                shrinker.record(id, result.failures.iter().cloned());
-                if !result.output.is_empty() {
-                    print_stderr(&result.output);
-                }
-                results.insert(id, result);
-            }
-            Err(stop) => return Ok(Some(stop)),
-        }
-    }
+    Ok(Ok(SavedFailure { file, contents, source, runs: shrunk.statistics.runs }))
 }
 
 /// Prints why a run has no result, if it has none.
 fn print_problem(result: &RunResult) {
-    if !result.output.is_empty() {
-        print_stderr(&result.output);
-    }
     if let Some(error) = &result.error {
         print_stderr(format_args!("error: {error}"));
     }

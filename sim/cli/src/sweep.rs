@@ -6,7 +6,6 @@
 //! | [`args`] | command-line arguments |
 //! | `cluster` | `--cluster` |
 //! | `findings` | tries the saved findings, and saves new ones |
-//! | `progress` | progress output |
 //! | `page` | the HTML report |
 //! | `merge` | `squall sweep --merge`: combines the outputs of shards |
 //! | `table` | `--table` and `--update`: one row per scenario or variant |
@@ -18,26 +17,25 @@ mod cluster;
 pub(crate) mod findings;
 mod merge;
 mod page;
-pub(crate) mod progress;
 mod table;
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::ops::{ControlFlow, Range};
-use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use squall_record::Implementation;
 use squall_record::calls::{CallInventory, CallScope};
-use squall_record::sweep::{SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_record::sweep::{
+    SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, SweepVerdict,
+};
 use squall_report::sweep::{SweepReport, write_calls, write_outcome};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ScenarioPlan, file};
 use squall_sweep::cluster::{ClusterPool, ClusterSweep, ImageTable};
-use squall_sweep::{
-    LocalPool, ReplaySample, RunPool, SweepGrid, SweepScenario, SweepSettings, SweepUpdate, repeat,
-};
+use squall_sweep::seeds::{self, SeedPool};
+use squall_sweep::{Executor, Pool, ReplaySample, Stop, SweepGrid, SweepScenario, repeat};
 use squall_testbed::fingerprint::{self, Fingerprint};
 use squall_testbed::{OpenError, Testbed};
 use squall_view::output::{OutputFormat, mark_as_output};
@@ -45,21 +43,23 @@ use squall_view::output::{OutputFormat, mark_as_output};
 use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{
-    CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input,
-    simulator_error,
+    CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input, stopped,
 };
-use crate::interrupt::InterruptSignal;
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{files, parallel, scenarios};
+use crate::{files, scenarios};
 use args::SweepArgs;
 use findings::SweepFindings;
-use progress::SweepProgress;
 
 pub(crate) use merge::merge;
 
 /// Maximum number of non-passing runs printed as they arrive. The summary counts all of them.
 const PRINTED_MAX: u64 = 20;
+
+/// The fraction of `--max-time` after which the seeds stop: in order to repeat the sampled runs, and with
+/// `--shrink` after a failure.
+const SEEDS_SHARE: f64 = 0.9;
+const SEEDS_SHARE_BEFORE_SHRINKING: f64 = 0.5;
 
 /// Runs `squall sweep`.
 pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
@@ -120,23 +120,22 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
         ));
     }
     // From here on, a signal must not prevent the removal of the children or the Job.
-    let interrupt = InterruptSignal::new().map_err(simulator_error)?;
+    let executor = context.executor()?;
     let pool = cluster.map(|cluster| {
-        let pool = cluster.start(&mut scenarios, interrupt.as_fd()).map_err(on_cluster)?;
-        pool.ok_or_else(parallel::interrupted)
+        let pool = cluster.start(&mut scenarios, &executor).map_err(on_cluster)?;
+        pool.ok_or_else(|| stopped(Stop::Interrupt))
     });
     let pool = pool.transpose()?;
-    let mut sweep = SweepRunner::new(args, &scenarios, output);
-    sweep.max_time = findings.time_left;
+    let mut sweep = SweepRunner::new(args, context, &scenarios, output);
     sweep.calls = calls;
     let result = if args.until_failure && pool.is_none() && findings.failures().next().is_some() {
         (SweepEnding::Failure, SampledReplays::default())
     } else {
-        sweep.run(pool, interrupt.as_fd())
+        sweep.run(pool, &executor)
     };
-    interrupt.release();
+    drop(executor);
     findings.failures().for_each(|outcome| sweep.add_trial(outcome));
-    sweep.end(result, &findings, context)
+    sweep.end(result, &findings)
 }
 
 /// Opens all scenarios and prints all their errors.
@@ -285,6 +284,7 @@ fn run_count(range: &Range<u128>) -> u64 {
 /// Executes a sweep, and aggregates and prints the outcomes as they arrive.
 struct SweepRunner<'a> {
     args: &'a SweepArgs,
+    context: &'a Context,
     scenarios: &'a [SweepScenario],
     grid: SweepGrid,
     /// The numbers of this shard's runs.
@@ -293,13 +293,10 @@ struct SweepRunner<'a> {
     tally: SweepTally,
     /// The calls of `--each-call`, with the verdicts so far.
     calls: Option<CallInventory>,
-    progress: SweepProgress,
     /// The outcomes that did not pass, for the HTML report.
     not_passed: Vec<SweepOutcome>,
     sample: ReplaySample,
     error: Option<io::Error>,
-    /// The part of `--max-time` that the saved findings have left.
-    max_time: Option<Duration>,
     /// The real time of the runs, without the repeated ones.
     wall: Duration,
 }
@@ -307,98 +304,105 @@ struct SweepRunner<'a> {
 /// How a sweep ended, and the results of its repeated runs.
 type SweepResult = (SweepEnding, SampledReplays);
 
-const INTERRUPTED: SweepResult =
-    (SweepEnding::Interrupted, SampledReplays { runs: 0, diverged: Vec::new() });
-
 impl<'a> SweepRunner<'a> {
-    fn new(args: &'a SweepArgs, scenarios: &'a [SweepScenario], output: Option<File>) -> Self {
+    fn new(
+        args: &'a SweepArgs,
+        context: &'a Context,
+        scenarios: &'a [SweepScenario],
+        output: Option<File>,
+    ) -> Self {
         let count = u32::try_from(scenarios.len()).expect("the scenarios fit in memory");
         let grid = SweepGrid { scenarios: count, seeds: args.seeds_or_default() };
         let range = args.shard.run_range(&grid);
         Self {
             args,
+            context,
             scenarios,
             output,
             tally: SweepTally::new(scenarios.iter().map(SweepScenario::label)),
             calls: None,
-            progress: SweepProgress::new(run_count(&range), args.max_time),
             not_passed: Vec::new(),
             sample: ReplaySample::new(args.replay_sample),
             error: None,
-            max_time: args.max_time,
             wall: Duration::ZERO,
             grid,
             range,
         }
     }
 
-    /// Executes the sweep locally or on a cluster. An executor's error is printed and interrupts it.
-    fn run(&mut self, cluster: Option<ClusterPool>, interrupt: BorrowedFd<'_>) -> SweepResult {
-        let (args, scenarios) = (self.args, self.scenarios);
-        let mut local = LocalPool::new(scenarios, parallel::jobs(args.jobs), args.limits());
+    /// Executes the sweep locally or on a cluster. A backend's error is printed and interrupts it.
+    fn run(&mut self, cluster: Option<ClusterPool>, executor: &Executor) -> SweepResult {
+        let mut local = seeds::local_pool(executor, self.scenarios);
+        let help = cluster.as_ref().map(|_| "\n    help: repeat the command to resume the sweep");
         let result = match cluster {
-            None => self.run_in(&mut local, interrupt),
+            None => self.run_in(&mut local, executor),
             Some(mut cluster) => {
-                let result = self.run_in(&mut cluster, interrupt).inspect(|(ended, _)| {
+                let result = self.run_in(&mut Pool::new(executor, &mut cluster), executor);
+                if !matches!(result, Err(Stop::Error(_))) {
                     cluster.finish();
-                    if *ended != SweepEnding::Interrupted {
-                        self.check_local_replay(&mut local, interrupt);
-                    }
-                });
-                result
-                    .map_err(|it| format!("{it}\n    help: repeat the command to resume the sweep"))
+                }
+                result.inspect(|_| self.check_local_replay(&mut local))
             }
         };
-        result.unwrap_or_else(|error| {
-            print_stderr(format_args!("error: {error}"));
-            INTERRUPTED
+
+        result.unwrap_or_else(|stop| {
+            if let Stop::Error(error) = stop {
+                print_stderr(format_args!("error: {error}{}", help.unwrap_or_default()));
+            }
+            (SweepEnding::Interrupted, SampledReplays::default())
         })
     }
 
     /// Executes the runs in `pool`, and then repeats the sampled ones.
     fn run_in(
         &mut self,
-        pool: &mut dyn RunPool,
-        interrupt: BorrowedFd<'_>,
-    ) -> Result<SweepResult, String> {
-        let (args, scenarios, grid, range) =
-            (self.args, self.scenarios, self.grid, self.range.clone());
-        let settings = SweepSettings { time: self.max_time, until_failure: args.until_failure };
-        let on_update = |update: SweepUpdate<'_>| match update {
-            SweepUpdate::Outcome(outcome) => self.report(outcome),
-            SweepUpdate::Tick => {
-                self.progress.show();
-                ControlFlow::Continue(())
-            }
-        };
-        let ended =
-            squall_sweep::run(pool, scenarios, &grid, range, &settings, interrupt, on_update);
-        self.progress.clear();
-        self.wall = self.progress.elapsed();
-        let ended = ended?;
-        if ended == SweepEnding::Interrupted {
-            return Ok(INTERRUPTED);
-        }
-        let sample = self.sample.runs();
-        let mut progress = SweepProgress::new(sample.len() as u64, None);
-        let replays = repeat(pool, scenarios, sample, interrupt, |has_ended| {
-            if has_ended {
-                progress.add_run(true);
-            }
-            progress.show();
+        pool: &mut SeedPool<'_>,
+        executor: &Executor,
+    ) -> Result<SweepResult, Stop> {
+        let (args, grid, start) = (self.args, self.grid, Instant::now());
+        let shrinking = executor.with_share(SEEDS_SHARE_BEFORE_SHRINKING).deadline;
+        let must_shrink = || args.shrink && shrinking.is_some_and(|at| Instant::now() >= at);
+        let runs = self.range.clone().map(|number| grid.item(number));
+        let mut ended = SweepEnding::Complete;
+
+        pool.deadline = executor.with_share(SEEDS_SHARE).deadline;
+        let result = seeds::run(pool, self.scenarios, runs, |outcome| {
+            let verdict = outcome.verdict;
+            ended = match self.report(&outcome) {
+                // The output is closed or cannot be written.
+                Err(error) => {
+                    self.error = Some(error);
+                    SweepEnding::Interrupted
+                }
+                _ if args.until_failure
+                    && (verdict == SweepVerdict::Failed || verdict.is_simulator_error()) =>
+                {
+                    SweepEnding::Failure
+                }
+                _ if self.tally.counts().failed > 0 && must_shrink() => SweepEnding::Time,
+                _ => return ControlFlow::Continue(()),
+            };
+            ControlFlow::Break(())
         });
-        progress.clear();
-        Ok(replays?.map_or(INTERRUPTED, |replays| (ended, replays)))
+        self.wall = start.elapsed();
+        match result {
+            Ok(()) if ended == SweepEnding::Interrupted => return Err(Stop::Interrupt),
+            Err(Stop::Time) => ended = ended.max(SweepEnding::Time),
+            result => result?,
+        }
+
+        pool.deadline = executor.deadline;
+        Ok((ended, repeat(pool, self.scenarios, self.sample.runs())?))
     }
 
     /// Repeats one run of each scenario on the local machine, and warns if the result differs from
     /// the cluster's. This detects differences that fingerprints do not cover, such as libraries.
-    fn check_local_replay(&self, pool: &mut LocalPool<'_>, interrupt: BorrowedFd<'_>) {
+    fn check_local_replay(&self, pool: &mut SeedPool<'_>) {
         let first_run = |it: &SweepScenario| self.sample.runs().iter().find(|run| it.has_run(run));
         let runs = Vec::from_iter(self.scenarios.iter().filter_map(first_run).cloned());
-        let replays = repeat(pool, self.scenarios, &runs, interrupt, |_| {});
+        let replays = repeat(pool, self.scenarios, &runs);
         let replays = replays.inspect_err(|error| print_stderr(format_args!("warning: {error}")));
-        for run in replays.unwrap_or_default().unwrap_or_default().diverged {
+        for run in replays.unwrap_or_default().diverged {
             print_stderr(format_args!(
                 "warning: {} with seed {}: {} on the cluster, but {} on this machine, so replay \
                  commands and the HTML report may show other runs\n    help: check that the worker \
@@ -408,7 +412,7 @@ impl<'a> SweepRunner<'a> {
         }
     }
 
-    fn report(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
+    fn report(&mut self, outcome: &SweepOutcome) -> io::Result<()> {
         self.tally.add(outcome);
         self.sample.add(outcome);
         if let Some(calls) = &mut self.calls {
@@ -421,24 +425,12 @@ impl<'a> SweepRunner<'a> {
             && self.calls.is_none()
             && !outcome.verdict.has_passed_checks()
             && self.tally.counts().not_passed() <= PRINTED_MAX;
-        let result = self.line(&format!("{}\n", serde_json::json!(outcome))).and_then(|()| {
-            if is_shown {
-                let out = &mut TextStdout::default();
-                self.progress.suspend(|| write_outcome(out, outcome))
-            } else {
-                Ok(())
-            }
-        });
-        self.progress.add_run(outcome.verdict.has_passed_checks());
-        self.progress.show();
-        match result {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(error) => {
-                // Stop the sweep, because its output is closed or cannot be written.
-                self.error = Some(error);
-                ControlFlow::Break(())
-            }
+        self.line(&format!("{}\n", serde_json::json!(outcome)))?;
+        if is_shown {
+            self.context.frontend.show_status(None);
+            write_outcome(&mut TextStdout::default(), outcome)?;
         }
+        Ok(())
     }
 
     /// Adds a run in which a saved finding failed, unless the sweep has seen all of its failures.
@@ -462,19 +454,18 @@ impl<'a> SweepRunner<'a> {
         }
         if self.args.format == Format::Json {
             let mut out = io::stdout().lock();
-            self.progress.suspend(|| out.write_all(line.as_bytes()).and_then(|()| out.flush()))?;
+            if out.is_terminal() {
+                self.context.frontend.show_status(None);
+            }
+            out.write_all(line.as_bytes()).and_then(|()| out.flush())?;
         }
         Ok(())
     }
 
     /// Writes the summary and the reports. Only then saves the new findings and updates both, so
     /// that no result is lost if the process is killed while it shrinks.
-    fn end(
-        mut self,
-        (ended, replays): SweepResult,
-        findings: &SweepFindings,
-        context: &Context,
-    ) -> CommandResult {
+    fn end(mut self, (ended, replays): SweepResult, findings: &SweepFindings) -> CommandResult {
+        let context = self.context;
         let (scenarios, wall, shard) = (self.scenarios, self.wall, self.args.shard.to_string());
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
         let mut summary = SweepSummary {
@@ -532,6 +523,6 @@ impl<'a> SweepRunner<'a> {
         }
         let Some(path) = &self.args.html else { return Ok(()) };
         let scenarios = Vec::from_iter(self.scenarios.iter().chain(findings.shifted_scenarios()));
-        page::write(path, self.args, &scenarios, report, &self.not_passed)
+        page::write(path, self.args, self.context, &scenarios, report, &self.not_passed)
     }
 }

@@ -1,25 +1,34 @@
-//! Shows the progress of a testbed on stderr.
+//! Gives a testbed the limits of the command, and shows its progress on stderr.
 
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use indicatif::ProgressBar;
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use squall_host::Mutex;
 use squall_record::{Invocation, Selection};
 use squall_testbed::Frontend;
+use squall_testbed::child::ChildSettings;
 
 use crate::exit::print_stderr;
-use crate::sweep::progress::bar;
+use crate::options::ExecutionArgs;
 
-pub(crate) fn frontend(invocation: &Invocation) -> Arc<dyn Frontend> {
-    let (download, status) = Default::default();
-    Arc::new(Terminal { invocation: invocation.clone(), download, status })
+/// Returns the frontend of a command that starts now.
+pub(crate) fn frontend(invocation: &Invocation, execution: ExecutionArgs) -> Arc<dyn Frontend> {
+    Arc::new(Terminal {
+        invocation: invocation.clone(),
+        settings: execution.child_settings(),
+        deadline: execution.max_time.and_then(|time| Instant::now().checked_add(time)),
+        download: Mutex::default(),
+        status: Mutex::default(),
+    })
 }
 
 struct Terminal {
     invocation: Invocation,
+    settings: ChildSettings,
+    deadline: Option<Instant>,
     download: Mutex<Option<ProgressBar>>,
     /// The bar, and the elapsed seconds at which a line is due if stderr is not a terminal.
     status: Mutex<Option<(ProgressBar, u64)>>,
@@ -34,13 +43,22 @@ impl Frontend for Terminal {
         print_stderr(line);
     }
 
+    fn child_settings(&self) -> ChildSettings {
+        self.settings
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
     fn show_status(&self, status: Option<(Duration, u8, &str)>) {
         let mut shown = self.status.lock();
         let Some((elapsed, percent, activity)) = status else {
             return shown.take().iter().for_each(|(progress, _)| progress.finish_and_clear());
         };
-        let (progress, due_s) = shown.get_or_insert_with(|| (bar(100, "[{bar:30}] {msg}"), 10));
         let elapsed_s = elapsed.as_secs();
+        let (progress, due_s) =
+            shown.get_or_insert_with(|| (bar(100, "[{bar:30}] {msg}"), elapsed_s + 10));
         let line = format!("[{elapsed_s} s] {activity}");
         if !std::io::stderr().is_terminal() && elapsed_s >= *due_s {
             *due_s = elapsed_s + elapsed_s.min(60);
@@ -64,4 +82,13 @@ impl Frontend for Terminal {
             None => download.take().iter().for_each(ProgressBar::finish_and_clear),
         }
     }
+}
+
+fn bar(length: u64, template: &str) -> ProgressBar {
+    let bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr());
+    // Fall back to the default style if the template is invalid.
+    if let Ok(style) = ProgressStyle::with_template(template) {
+        bar.set_style(style.progress_chars("=> "));
+    }
+    bar
 }

@@ -302,7 +302,7 @@ fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics
             plan,
             &Selection::default(),
             programs,
-            context.frontend(),
+            context.frontend.clone(),
         )?),
         Err(_) => String::new(),
     };

@@ -21,12 +21,12 @@ use crate::context::Context;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, inconclusive, simulator_error,
 };
-use crate::options::Format;
+use crate::options::{ExecutionArgs, Format};
 use crate::{files, origin, output, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES, mut_arg("file", |arg| arg.help("The scenario file, a record from `squall run --record`, or results from `squall sweep --output`")))]
+#[command(after_help = EXAMPLES, mut_group("ExecutionArgs", |group| group.requires("causality")), mut_arg("file", |arg| arg.help("The scenario file, a record from `squall run --record`, or results from `squall sweep --output`")))]
 pub(crate) struct WhyArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
@@ -40,15 +40,14 @@ pub(crate) struct WhyArgs {
     /// at different times; takes at most 100 runs
     #[arg(long, conflicts_with_all = ["request", "svg"])]
     causality: bool,
-    /// Number of parallel runs, which does not affect the result [default: the number of cores]
-    #[arg(long, value_name = "N", requires = "causality")]
-    jobs: Option<std::num::NonZeroUsize>,
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
     /// Write the trace to this file as a space-time diagram
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) execution: ExecutionArgs,
 }
 
 const EXAMPLES: &str = "\

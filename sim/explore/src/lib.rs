@@ -2,7 +2,6 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`isolated`] | runs work in a forked child with time and memory limits |
 //! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
 //! | `baseline` | the run that precedes a search |
 //! | `failpoints` | generates failpoints from the events that a run had |
@@ -22,7 +21,6 @@ pub mod causality;
 pub mod commands;
 mod failpoints;
 pub mod generate;
-pub mod isolated;
 pub mod layout;
 mod runs;
 mod shift;

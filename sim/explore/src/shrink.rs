@@ -96,7 +96,7 @@ impl RunId {
 }
 
 /// A scenario that the caller must run with its `seed`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct RunRequest {
     pub id: RunId,
     pub scenario: Rc<Scenario>,

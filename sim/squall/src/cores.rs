@@ -19,9 +19,6 @@ impl Permit {
     #[allow(clippy::disallowed_methods, reason = "this is not part of a simulation")]
     pub(crate) fn acquire(held: usize) -> Option<Self> {
         let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-        if held >= cores {
-            return None;
-        }
         // Only the holder of this lock polls, so that a test with many seeds does not starve the others.
         let _queue = match open("queue") {
             Some(file) if held == 0 => Self(file.lock().is_ok().then_some(file)),

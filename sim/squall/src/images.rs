@@ -6,17 +6,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_container::ImageUnavailable;
-use squall_explore::isolated::{self, ChildLimits};
 use squall_host::{Diagnostic, Mutex};
 use squall_record::untrusted::printable;
 use squall_scenario::{ImageLookup, ProjectPermissions};
 use squall_testbed::Frontend;
+use squall_testbed::child::{self, ChildSettings};
 use squall_testbed::images::{self, PullMode};
 
 use crate::seeds;
 
-/// Real-time limit for building or pulling one image.
-const OBTAIN_TIME_MAX: Duration = Duration::from_secs(3_600);
+/// The limits for building or pulling one image.
+const OBTAIN: ChildSettings = ChildSettings {
+    real_time: Duration::from_hours(1),
+    memory_bytes: u64::MAX,
+    captures_output: false,
+};
 
 /// Returns the lookup. Fails if `SQUALL_PULL` is invalid.
 pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup, Diagnostic> {
@@ -31,13 +35,11 @@ pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup,
         // Unpacking preserves the owners of files only in a user namespace, which a multi-threaded
         // process cannot enter.
         let in_child = || {
-            let limits = ChildLimits { real_time: OBTAIN_TIME_MAX, memory_bytes: u64::MAX };
-            let outcome = isolated::run_in_test(&limits, || {
+            let work = |_| {
                 squall_guest::become_root();
                 obtain(archives, image)
-            });
-            let outcome = outcome.map_err(|error| ImageUnavailable::Broken(error.to_string()))?;
-            outcome.value().map_err(|(reason, _)| ImageUnavailable::Broken(reason))?
+            };
+            child::run(OBTAIN, work, drop).map_err(ImageUnavailable::Broken)?
         };
         obtained.lock().entry(format!("{image:?}")).or_insert_with(in_child).clone()?;
         // This lookup locks the unpacked image, so that no other process removes it.

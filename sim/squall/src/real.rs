@@ -13,19 +13,22 @@ mod image;
 mod platform;
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use squall_host::{Diagnostics, Origin};
 use squall_record::RunRecord;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
-use squall_testbed::{Frontend, PlannedRun, Testbed};
+use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed};
 
+use crate::cores::Permit;
 use crate::images::Stderr;
 use crate::run::with_generated;
 use crate::workload::WorkloadSlot;
 use crate::{Failure, Fault, Test};
 use image::TestImage;
-pub(crate) use platform::{ON, RealPlatform, selected};
+use platform::to_diagnostics;
+pub(crate) use platform::{ON, platform, selected};
 
 impl Test {
     /// Runs one seed after another until one fails. Returns the record of the last one.
@@ -37,9 +40,12 @@ impl Test {
         faults: &[(Origin, Fault)],
         seeds: Range<u64>,
     ) -> Result<RunRecord, Failure> {
-        platform.check(&self.real_plan(self.scenario(&[]).0)?)?;
+        let _permit = Permit::acquire_platform();
+        platform.check(&self.real_plan(self.scenario(&[]).0)?).map_err(to_diagnostics)?;
         let image = TestImage::build(self, testbed.base())?;
         let mut last = Err(Failure::NoSupportedFault);
+        let mut first: Option<PlannedRun> = None;
+
         for seed in seeds {
             let mut faults = with_generated(faults, testbed, seed);
             let count = faults.len();
@@ -51,9 +57,13 @@ impl Test {
             let simulated = self.testbed(programs, &located, false)?.plan(Some(seed))?.plan;
             let mut plan = self.real_plan(Scenario::clone(&simulated.scenario))?;
             plan.image_replacements.clone_from(&image.replacements);
-            let mut run = PlannedRun::new(plan, seed);
+
+            let first = first.get_or_insert_with(|| PlannedRun::new(plan.clone(), seed));
+            let mut run = first.with_plan(plan, seed);
             let check = self.attach_workloads(&mut run);
-            let record = run.run_and_check(|plan, options| platform.run(plan, options), check)?;
+            let record = run
+                .run_on(platform, &run.options(), Arc::new(()), check)
+                .map_err(to_diagnostics)?;
             last = Ok(self.evaluate(faults, seed, Ok(record))?);
         }
         last
@@ -62,7 +72,9 @@ impl Test {
     /// Prints a note if the platform cannot inject `fault`.
     fn is_supported(&self, platform: &RealPlatform, fault: &Fault) -> bool {
         let plan = self.real_plan(self.scenario(&[self.locate(fault.clone())]).0);
-        let Err(Diagnostics(errors)) = plan.and_then(|plan| platform.check(&plan)) else {
+        let Err(Diagnostics(errors)) =
+            plan.and_then(|plan| platform.check(&plan).map_err(to_diagnostics))
+        else {
             return true;
         };
         let reason = errors.first().map_or("", |it| it.help.as_ref().unwrap_or(&it.message));

@@ -3,35 +3,30 @@
 //! Each run needs a new process because libraries may send process-wide counters, as tokio-postgres
 //! does in statement names. A second run in the same process would differ from the first.
 
-use std::collections::BTreeMap;
 use std::io::Write;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
-use std::time::Duration;
 
-use squall_explore::isolated::{self, ChildLimits, ForkError, TestPool};
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::untrusted::printable;
 use squall_record::{Invariant, RunRecord, Summary, Verdict};
+use squall_sweep::{Ended, Executor};
+use squall_testbed::child::ChildSettings;
 use squall_testbed::{Frontend, PlannedRun, Testbed};
 
 use crate::cores::Permit;
 use crate::failure::{Failed, Failure, Replay};
 use crate::plan::generated_faults;
-use crate::real::RealPlatform;
 use crate::seeds::SeedSource;
 use crate::workload::{Workload, WorkloadSlot, WorkloadValue};
-use crate::{Fault, Test, output, seeds};
+use crate::{Fault, Test, output, real, seeds};
 
 /// A user check that panics on failure.
 pub(crate) type RunCheck = Arc<dyn Fn(&Run) + Send + Sync>;
 
 /// If this environment variable is set, a test also prints the logs of its failed or last run.
 const LOGS: &str = "SQUALL_LOGS";
-
-/// Real-time limit for one run. The engine's watchdog detects a blocked run much sooner.
-const REAL_TIME_MAX: Duration = Duration::from_secs(1_200);
 
 /// A completed run, passed to [`Test::check`].
 pub struct Run {
@@ -89,7 +84,7 @@ impl Test {
     pub(crate) fn run_seeds(&self, is_first: bool) -> Result<RunRecord, Failure> {
         self.serve_if_in_container();
         let env = |key: &str| std::env::var(key).ok();
-        let platform = RealPlatform::from_env().map_err(Diagnostics::from)?;
+        let platform = real::platform().map_err(Diagnostics::from)?;
         if platform.is_some() && is_first {
             self.check_first_programs()?;
         }
@@ -139,13 +134,12 @@ impl Test {
                 && let Ok(run) = testbed.plan(Some(failed.seed))
             {
                 // Without the traces, the explanation lists the operations.
-                let _permit = Permit::acquire(0);
-                let traces = isolated::run_in_test(&limits(), || {
-                    enter_namespace(&run);
+                let traces = executor().map(&[&run], |run| {
+                    enter_namespace(run);
                     run.trace_values(record).unwrap_or_default()
                 });
-                record.value_traces =
-                    traces.ok().and_then(|it| it.value().ok()).unwrap_or_default();
+                let traces = traces.ok().and_then(|mut all| all.pop()?.value().ok());
+                record.value_traces = traces.unwrap_or_default();
             }
             failed.report = output::save(record);
         }
@@ -158,36 +152,19 @@ impl Test {
         &self,
         testbed: &Testbed,
         faults: &[(Origin, Fault)],
-        mut seeds: Range<u64>,
+        seeds: Range<u64>,
     ) -> Result<RunRecord, Failure> {
-        let fork_error = |error: ForkError| Diagnostics::from(Diagnostic::new(chain(&error)));
-        let (mut pool, mut permits, last) =
-            (TestPool::new(limits()), BTreeMap::new(), seeds.end.checked_sub(1));
+        let executor = executor();
+        let mut pool = executor.pool(|seed: &u64, _| self.run_in_process(testbed, *seed));
         let mut result = Err(Failure::Input(Diagnostic::new("no seed was run").into()));
-        while !seeds.is_empty() || !permits.is_empty() {
-            while !seeds.is_empty()
-                && let Some(permit) = Permit::acquire(permits.len())
-                && let Some(seed) = seeds.next()
-            {
-                let run = testbed.plan(Some(seed))?;
-                pool.start(seed, move || self.run_in_process(run.clone())).map_err(fork_error)?;
-                permits.insert(seed, permit);
-            }
-            let Some((seed, outcome)) = pool.wait().map_err(fork_error)? else { continue };
-            permits.remove(&seed);
-            let cause = outcome.value().unwrap_or_else(|(why, output)| {
-                Err(testbed.base().secrets.masked(format!("{why}\n{output}").trim_end()))
-            });
-            let ended = self.evaluate(with_generated(faults, testbed, seed), seed, cause);
-            if ended.is_err() {
-                seeds = 0..0;
-                pool.retain(|other| *other < seed);
-                permits.retain(|other, _| *other < seed);
-            }
-            if ended.is_err() || Some(seed) == last {
-                result = ended;
-            }
-        }
+
+        testbed.plan(Some(seeds.start))?;
+        let stopped = pool.for_each(seeds, |Ended { job: seed, outcome, .. }| {
+            let cause = outcome.value().flatten().map_err(|it| testbed.base().secrets.masked(&it));
+            result = self.evaluate(with_generated(faults, testbed, seed), seed, cause);
+            if result.is_err() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        stopped.map_err(|stop| Diagnostics::from(Diagnostic::new(stop.to_string())))?;
         result
     }
 
@@ -228,7 +205,8 @@ impl Test {
     }
 
     /// Runs one seed in the current process and evaluates the checks.
-    fn run_in_process(&self, mut run: PlannedRun) -> Result<RunRecord, String> {
+    fn run_in_process(&self, testbed: &Testbed, seed: u64) -> Result<RunRecord, String> {
+        let mut run = testbed.plan(Some(seed)).map_err(|errors| errors.to_string())?;
         enter_namespace(&run);
         let check = self.attach_workloads(&mut run);
         run.simulate_and_check(check).map_err(|error| chain(&error))
@@ -270,8 +248,12 @@ pub(crate) fn with_generated(
     faults.iter().map(|(_, fault)| fault.clone()).chain(generated_faults(testbed, seed)).collect()
 }
 
-fn limits() -> ChildLimits {
-    ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() }
+/// Returns an executor that shares the cores with the other tests.
+fn executor() -> Executor {
+    Executor {
+        acquire: |held| Some(Box::new(Permit::acquire(held)?)),
+        ..Executor::new(Arc::new(TestOutput))
+    }
 }
 
 /// Makes a child process the root of a user namespace, if the run has guests.
@@ -287,6 +269,10 @@ pub(crate) struct TestOutput;
 impl Frontend for TestOutput {
     fn print(&self, line: &str) {
         println!("{}", printable(line));
+    }
+
+    fn child_settings(&self) -> ChildSettings {
+        ChildSettings { captures_output: false, ..ChildSettings::DEFAULT }
     }
 }
 

@@ -20,8 +20,6 @@
 //! | `file_list` | selects the files of the payload |
 //! | `image_table` | repeats the client's image lookups on a worker |
 //! | `environment` | compares a worker's fingerprints with the client's |
-//!
-//! The client has no threads, because it forks for the HTML report and for shrinking.
 
 mod connection;
 mod environment;
@@ -38,14 +36,12 @@ mod status;
 mod worker;
 
 use std::num::NonZeroUsize;
-use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
-use squall_explore::isolated::ChildLimits;
 use squall_subprocess::kubectl::Kubectl;
 use squall_testbed::Frontend;
 
-use crate::SweepScenario;
+use crate::{Executor, SweepScenario};
 use job::SweepJob;
 use journal::Journal;
 use manifest::WorkerSpec;
@@ -67,7 +63,6 @@ pub struct ClusterOptions {
     pub image: String,
     /// Number of parallel runs of a worker.
     pub jobs: NonZeroUsize,
-    pub limits: ChildLimits,
     /// The arguments with which this executable opens the same scenarios with [`IMAGE_TABLE`], and
     /// calls [`serve`].
     pub worker_args: Vec<String>,
@@ -98,7 +93,7 @@ impl ClusterSweep {
             image: options.image.clone(),
             workers: options.workers,
             jobs: options.jobs.get(),
-            run_memory_mib: options.limits.memory_bytes >> 20,
+            run_memory_mib: options.frontend.child_settings().memory_bytes >> 20,
             has_sandboxes: scenarios.iter().any(|it| {
                 let inputs = &it.testbed.base().inputs;
                 !inputs.guests.is_empty() || !inputs.rendered.is_empty()
@@ -111,7 +106,7 @@ impl ClusterSweep {
     }
 
     /// Creates the Job or reattaches to it, and waits for the first worker. Replaces each scenario's
-    /// fingerprint with that worker's. Returns `None` if `interrupt` becomes readable.
+    /// fingerprint with that worker's. Returns `None` after an interrupt.
     ///
     /// # Errors
     ///
@@ -119,7 +114,7 @@ impl ClusterSweep {
     pub fn start(
         self,
         scenarios: &mut [SweepScenario],
-        interrupt: BorrowedFd<'_>,
+        executor: &Executor,
     ) -> Result<Option<ClusterPool>, String> {
         let Self { options, spec, payload, mut journal } = self;
         let started =
@@ -135,7 +130,7 @@ impl ClusterSweep {
         ));
         let expected = environment::Expected::new(scenarios);
         let mut pool = ClusterPool::new(job, journal, archive, expected, &options);
-        let ready = pool.wait_for_worker(interrupt);
+        let ready = pool.wait_for_worker(executor.interrupt.as_ref().map(|it| it.as_fd()));
         let Some(fingerprints) = ready.inspect_err(|_| pool.journal.remove_if_empty())? else {
             pool.finish();
             return Ok(None);

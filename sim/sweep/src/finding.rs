@@ -8,6 +8,7 @@
 mod faults;
 mod gaps;
 mod trial;
+mod trials;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -164,7 +164,8 @@ impl SweepGrid {
         self.seeds.count() * u128::from(self.scenarios)
     }
 
-    pub(crate) fn item(&self, number: u128) -> SweepRun {
+    /// Returns the run with this number.
+    pub fn item(&self, number: u128) -> SweepRun {
         let scenarios = u128::from(self.scenarios);
         // The casts are lossless: the quotient is below the seed count and the remainder below the
         // scenario count.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_explore::isolated::{ChildFailure, ChildOutcome};
 use squall_record::sweep::{
     FindingKind, SweepFinding, SweepOutcome, SweepProperty, SweepPropertyStatus, SweepVerdict,
 };
@@ -14,6 +13,7 @@ use squall_record::{
 };
 use squall_runner::RunError;
 use squall_testbed::Testbed;
+use squall_testbed::child::{ChildFailure, ChildOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -33,6 +33,14 @@ impl ChildRunResult {
     /// Simulates one seed in this process.
     pub fn simulate(testbed: &Testbed, seed: u64) -> Self {
         Self::simulate_with(testbed, seed, |_| ())
+    }
+
+    /// Returns the summary of a completed run, or the error message.
+    pub fn summary(ended: ChildOutcome<Self>) -> Result<Summary, String> {
+        match ended.value()? {
+            Self::Completed(summary) => Ok(summary),
+            Self::SimulatorError { text, .. } => Err(text),
+        }
     }
 
     /// Like [`Self::simulate`], and passes the record of a completed run to `inspect`.
@@ -98,16 +106,6 @@ pub fn outcome(
         allow_failure: None,
         containers: ReplacedContainers::default(),
         scope: summary.map(|summary| summary.scope.clone()).unwrap_or_default(),
-    }
-}
-
-/// Returns true if this result stops an `--until-failure` sweep.
-pub(crate) fn is_failure(ended: &ChildOutcome<ChildRunResult>) -> bool {
-    match ended {
-        ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
-            sweep_verdict(summary) == SweepVerdict::Failed
-        }
-        _ => true,
     }
 }
 
@@ -255,7 +253,7 @@ mod tests {
             let ended = ChildOutcome::Failed(failure, output.to_owned());
             let outcome = outcome_for(&ended);
             assert_eq!(outcome.verdict, verdict);
-            assert!(outcome.verdict.is_simulator_error() && is_failure(&ended));
+            assert!(outcome.verdict.is_simulator_error());
             let [finding] = &outcome.findings[..] else { panic!("one") };
             assert!(finding.name.contains(wanted), "{finding:?}");
             assert!(finding.text.starts_with(&finding.name), "{finding:?}");

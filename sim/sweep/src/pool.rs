@@ -1,69 +1,230 @@
-//! The interface between a sweep and the processes that execute its runs.
+//! Executes jobs in parallel. Every search gets its runs from a [`Pool`], which enforces the deadline,
+//! handles interrupts and shows the progress.
 
-use std::num::NonZeroUsize;
+mod executor;
+mod status;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::iter::Peekable;
+use std::ops::ControlFlow;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
-use squall_host::launch::chain;
+use squall_testbed::child::{ChildOutcome, PoolEvent, Progress};
 
-use crate::{ChildRunResult, SweepRun, SweepScenario};
+pub use executor::{Executor, Permit};
 
-/// An event of a [`RunPool`]. The key of an ended run is its number and its real duration.
-pub type RunEvent = PoolEvent<(u128, Duration), ChildRunResult>;
+/// The real time between two updates of the status.
+const TICK: Duration = Duration::from_millis(200);
 
-/// Executes runs in any order. Each run that is started and not cancelled ends exactly once. Errors
-/// are messages for the user.
-pub trait RunPool {
-    /// Returns true if another run can be started. It must be true for an empty pool.
-    fn has_capacity(&self) -> bool;
+/// The processes that execute jobs. Each job that is not cancelled ends exactly once. Errors are
+/// messages for the user.
+pub trait Backend<J, T> {
+    /// Returns true if another job can start now, which the caller then does. It must return true if no
+    /// job is running.
+    fn reserve(&mut self) -> bool;
 
-    /// Starts a run, which `number` identifies.
-    fn start(&mut self, number: u128, run: SweepRun) -> Result<(), String>;
+    fn start(&mut self, number: u128, job: J) -> Result<(), String>;
 
-    /// Blocks until a run ends, `interrupt` becomes readable, or `until` is reached.
-    fn wait(&mut self, until: Instant, interrupt: BorrowedFd<'_>) -> Result<RunEvent, String>;
+    /// Blocks until a job has an event, `interrupt` becomes readable, or `timeout` has elapsed.
+    fn wait(
+        &mut self,
+        timeout: Duration,
+        interrupt: Option<BorrowedFd<'_>>,
+    ) -> Result<PoolEvent<T>, String>;
 
-    /// Cancels the runs with this number or a higher one. They produce no further events.
-    fn cancel_from(&mut self, number: u128);
+    /// Cancels a job. It produces no further events.
+    fn cancel(&mut self, number: u128);
 }
 
-/// Executes each run in a child process. No child outlives the pool.
-pub struct LocalPool<'a> {
-    scenarios: &'a [SweepScenario],
-    jobs: NonZeroUsize,
-    children: ChildPool<(u128, Instant), ChildRunResult>,
+/// The reason why a search ended early.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Stop {
+    #[error("`--max-time` was reached")]
+    Time,
+    #[error("the command was interrupted")]
+    Interrupt,
+    /// The backend failed.
+    #[error("{0}")]
+    Error(String),
 }
 
-impl<'a> LocalPool<'a> {
-    pub fn new(scenarios: &'a [SweepScenario], jobs: NonZeroUsize, limits: ChildLimits) -> Self {
-        Self { scenarios, jobs, children: ChildPool::new(limits) }
-    }
+/// A job that has ended after `elapsed` of real time.
+pub struct Ended<J, T> {
+    pub job: J,
+    pub outcome: ChildOutcome<T>,
+    pub elapsed: Duration,
 }
 
-impl RunPool for LocalPool<'_> {
-    fn has_capacity(&self) -> bool {
-        self.children.len() < self.jobs.get()
+/// Jobs in progress. Dropping the pool cancels them.
+pub struct Pool<'a, J, T> {
+    /// The time at which the pool stops with [`Stop::Time`].
+    pub deadline: Option<Instant>,
+    /// The progress in percent and the text of the status, or `None` to show none.
+    pub status: Option<(u8, String)>,
+    /// The number of the next job. A cluster stores the results of an interrupted command by number.
+    pub(crate) next_number: u128,
+    executor: &'a Executor,
+    backend: Box<dyn Backend<J, T> + 'a>,
+    running: BTreeMap<u128, J>,
+    /// The events that [`Self::result`] has received before they were requested.
+    early_results: Vec<Ended<J, T>>,
+    early_progress: Vec<(J, Progress)>,
+    started: Instant,
+    shown: Instant,
+}
+
+impl<'a, J: Clone, T> Pool<'a, J, T> {
+    pub fn new(executor: &'a Executor, backend: impl Backend<J, T> + 'a) -> Self {
+        Self {
+            deadline: executor.deadline,
+            status: None,
+            next_number: 0,
+            executor,
+            backend: Box::new(backend),
+            running: BTreeMap::new(),
+            early_results: Vec::new(),
+            early_progress: Vec::new(),
+            started: Instant::now(),
+            shown: Instant::now(),
+        }
     }
 
-    fn start(&mut self, number: u128, run: SweepRun) -> Result<(), String> {
-        let simulate = || ChildRunResult::simulate(&self.scenarios[run.scenario].testbed, run.seed);
-        self.children.start((number, Instant::now()), simulate).map_err(|error| chain(&error))
-    }
+    /// Executes `jobs`, and passes their results to `on_end` in order, until it breaks. The results
+    /// therefore do not depend on the number of cores. A slow job delays the later results, but not
+    /// their execution. If the pool stops, `on_end` also gets the results that follow a missing one.
+    pub fn for_each(
+        &mut self,
+        jobs: impl IntoIterator<Item = J>,
+        mut on_end: impl FnMut(Ended<J, T>) -> ControlFlow<()>,
+    ) -> Result<(), Stop> {
+        let mut jobs = jobs.into_iter().peekable();
+        let (start, count) = (Instant::now(), jobs.size_hint().1.unwrap_or(usize::MAX));
+        let mut ready = BTreeMap::new();
+        let mut ended = 0;
+        let mut result = Ok(());
 
-    fn wait(&mut self, until: Instant, interrupt: BorrowedFd<'_>) -> Result<RunEvent, String> {
-        let event = self.children.wait(Some(until), Some(interrupt));
-        Ok(match event.map_err(|error| chain(&error))? {
-            PoolEvent::Ended((number, start), outcome) => {
-                PoolEvent::Ended((number, start.elapsed()), outcome)
+        while result.is_ok() && (jobs.peek().is_some() || !self.running.is_empty()) {
+            self.status = Some(status::describe(ended, count, start.elapsed(), self.deadline));
+            match self.step(&mut jobs) {
+                Ok(None) => {}
+                Ok(Some((number, end))) => {
+                    ready.insert(number, end);
+                    ended += 1;
+                }
+                Err(stop) => {
+                    self.retain(|_| false);
+                    result = Err(stop);
+                }
             }
-            PoolEvent::Timeout => PoolEvent::Timeout,
-            PoolEvent::Interrupt => PoolEvent::Interrupt,
-            PoolEvent::Empty => PoolEvent::Empty,
-        })
+            self.early_progress.clear();
+
+            let missing = self.running.keys().next().copied().unwrap_or(u128::MAX);
+            let mut next = ready.extract_if(..missing, |_, _| true);
+            if next.try_for_each(|(_, end)| on_end(end)).is_break() {
+                self.retain(|_| false);
+                break;
+            }
+        }
+        self.executor.frontend.show_status(None);
+        result
     }
 
-    fn cancel_from(&mut self, number: u128) {
-        self.children.retain(|(run_number, _)| *run_number < number);
+    /// Executes the jobs of `wanted` that are not in progress, in order, and cancels all others.
+    /// Returns the first that ends. `wanted` must not be empty.
+    pub fn first_of(&mut self, wanted: &[J]) -> Result<Ended<J, T>, Stop>
+    where
+        J: PartialEq,
+    {
+        loop {
+            if let Some(end) = self.advance(wanted)? {
+                return Ok(end);
+            }
+        }
+    }
+
+    /// Returns the result of `job`, and passes its progress to `on_progress`. Meanwhile, executes the
+    /// jobs in `later` on the remaining cores, and cancels all others.
+    pub fn result(
+        &mut self,
+        job: &J,
+        later: &[J],
+        mut on_progress: impl FnMut(Progress, &mut Option<(u8, String)>),
+    ) -> Result<ChildOutcome<T>, Stop>
+    where
+        J: PartialEq,
+    {
+        loop {
+            let progress = self.early_progress.extract_if(.., |(other, _)| other == job);
+            progress.for_each(|(_, progress)| on_progress(progress, &mut self.status));
+            if let Some(index) = self.early_results.iter().position(|end| end.job == *job) {
+                return Ok(self.early_results.remove(index).outcome);
+            }
+
+            let mut wanted = Vec::from_iter([job].into_iter().chain(later).cloned());
+            wanted.retain(|it| self.early_results.iter().all(|end| end.job != *it));
+            let end = self.advance(&wanted)?;
+            self.early_results.extend(end);
+        }
+    }
+
+    /// Like [`Self::first_of`], but returns after any event.
+    fn advance(&mut self, wanted: &[J]) -> Result<Option<Ended<J, T>>, Stop>
+    where
+        J: PartialEq,
+    {
+        self.retain(|job| wanted.contains(job));
+        let is_new = |job: &&J| self.running.values().all(|other| other != *job);
+        let new = Vec::from_iter(wanted.iter().filter(is_new).cloned());
+        Ok(self.step(&mut new.into_iter().peekable())?.map(|(_, end)| end))
+    }
+
+    /// Starts jobs while there is capacity, and waits for one event.
+    fn step(
+        &mut self,
+        jobs: &mut Peekable<impl Iterator<Item = J>>,
+    ) -> Result<Option<(u128, Ended<J, T>)>, Stop> {
+        if self.deadline.is_some_and(|end| Instant::now() >= end) {
+            return Err(Stop::Time);
+        }
+        while let Some(job) = jobs.next_if(|_| self.backend.reserve()) {
+            self.backend.start(self.next_number, job.clone()).map_err(Stop::Error)?;
+            self.running.insert(self.next_number, job);
+            self.next_number += 1;
+        }
+
+        if let Some((percent, text)) = self.status.as_ref().filter(|_| self.shown.elapsed() >= TICK)
+        {
+            self.executor.frontend.show_status(Some((self.started.elapsed(), *percent, text)));
+            self.shown = Instant::now();
+        }
+
+        let interrupt = self.executor.interrupt.as_ref().map(|it| it.as_fd());
+        match self.backend.wait(TICK, interrupt).map_err(Stop::Error)? {
+            PoolEvent::Ended(number, outcome, elapsed) => {
+                let job = self.running.remove(&number);
+                return Ok(job.map(|job| (number, Ended { job, outcome, elapsed })));
+            }
+            PoolEvent::Progress(number, progress) => {
+                let job = self.running.get(&number).cloned();
+                self.early_progress.extend(job.map(|job| (job, progress)));
+            }
+            PoolEvent::Timeout => {}
+            PoolEvent::Interrupt => return Err(Stop::Interrupt),
+        }
+        Ok(None)
+    }
+
+    fn retain(&mut self, is_wanted: impl Fn(&J) -> bool) {
+        let unwanted = self.running.extract_if(.., |_, job| !is_wanted(job));
+        unwanted.for_each(|(number, _)| self.backend.cancel(number));
+    }
+}
+
+impl<J, T> Drop for Pool<'_, J, T> {
+    fn drop(&mut self) {
+        self.executor.frontend.show_status(None);
     }
 }

@@ -1,13 +1,12 @@
 //! Selects the runs that a sweep repeats to detect nondeterminism, and compares the results.
 
 use std::collections::BTreeMap;
-use std::os::fd::BorrowedFd;
-use std::time::Instant;
+use std::ops::ControlFlow;
 
-use squall_explore::isolated::PoolEvent;
 use squall_record::sweep::{DivergedRun, SampledReplays, SweepOutcome, SweepVerdict};
 
-use crate::{RunPool, SweepRun, SweepScenario, TICK};
+use crate::seeds::{self, SeedPool};
+use crate::{Stop, SweepRun, SweepScenario};
 
 /// The number of the first repeated run. It exceeds that of any run in a sweep.
 const FIRST_NUMBER: u128 = 1 << 100;
@@ -63,47 +62,31 @@ impl ReplaySample {
     }
 }
 
-/// Repeats the runs of `sample` in `pool`. Calls `on_progress` with true when a run ends, and
-/// periodically with false. Returns `None` if `interrupt` becomes readable.
-///
-/// # Errors
-///
-/// Returns the first error of the pool.
+/// Repeats the runs of `sample` in `pool`, or as many as end before its deadline.
 pub fn repeat(
-    pool: &mut dyn RunPool,
+    pool: &mut SeedPool<'_>,
     scenarios: &[SweepScenario],
     sample: &[SweepOutcome],
-    interrupt: BorrowedFd<'_>,
-    mut on_progress: impl FnMut(bool),
-) -> Result<Option<SampledReplays>, String> {
+) -> Result<SampledReplays, Stop> {
     let runs = sample.iter().filter_map(|first| {
-        Some((first, scenarios.iter().position(|scenario| scenario.has_run(first))?))
+        let scenario = scenarios.iter().position(|scenario| scenario.has_run(first))?;
+        Some(SweepRun { scenario, seed: first.seed })
     });
-    let runs = BTreeMap::from_iter((FIRST_NUMBER..).zip(runs));
-    let (mut pending, mut results) = (runs.iter(), BTreeMap::new());
-    loop {
-        while pool.has_capacity()
-            && let Some((number, &(first, scenario))) = pending.next()
-        {
-            pool.start(*number, SweepRun { scenario, seed: first.seed })?;
-        }
-        match pool.wait(Instant::now() + TICK, interrupt)? {
-            PoolEvent::Ended((number, wall), ended) => {
-                results.insert(number, (ended, wall));
-                on_progress(true);
-            }
-            PoolEvent::Timeout => on_progress(false),
-            PoolEvent::Interrupt => return Ok(None),
-            PoolEvent::Empty => break,
-        }
-    }
     let mut replays = SampledReplays::default();
-    for (number, (first, scenario)) in runs {
-        if let Some((ended, wall)) = results.get(&number) {
-            compare(&mut replays, first, &scenarios[scenario].outcome(first.seed, ended, *wall));
-        }
+
+    pool.next_number = FIRST_NUMBER;
+    let result = seeds::run(pool, scenarios, runs, |second| {
+        let is_same_run = |it: &&SweepOutcome| {
+            (it.seed, &it.file, &it.selection) == (second.seed, &second.file, &second.selection)
+        };
+        sample.iter().filter(is_same_run).for_each(|first| compare(&mut replays, first, &second));
+        ControlFlow::Continue(())
+    });
+
+    match result {
+        Ok(()) | Err(Stop::Time) => Ok(replays),
+        Err(stop) => Err(stop),
     }
-    Ok(Some(replays))
 }
 
 /// Compares a run with its repetition. A repetition that exceeded the time limit is ignored,

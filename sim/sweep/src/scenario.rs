@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use squall_explore::isolated::ChildOutcome;
 use squall_record::calls::CallFault;
 use squall_record::sweep::{FailureAllowance, SweepOutcome, label};
 use squall_record::untrusted::printable;
 use squall_record::{Fault, FaultClass, ReplacedContainers, Selection};
 use squall_testbed::Testbed;
+use squall_testbed::child::ChildOutcome;
 use squall_testbed::fingerprint::Fingerprint;
 
 use crate::{ChildRunResult, outcome};

@@ -1,25 +1,86 @@
-//! Executes the runs of a shrinking search in child processes, and cancels them at the time limit or
-//! after an interrupt. A candidate that would repeat an earlier run gets its result from `cache`.
+//! Executes the runs of a shrinking search. A candidate that would repeat an earlier run gets its
+//! result from `cache`.
 
 mod cache;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::os::fd::BorrowedFd;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
-use squall_explore::isolated::{ChildLimits, ChildPool, ForkError, PoolEvent};
-use squall_explore::shrink::{CheckFailure, RunId, RunRequest};
+use squall_explore::shrink::{
+    CheckFailure, RunId, RunRequest, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario,
+};
 use squall_record::{ActivityExcerpt, RunRecord, Verdict, micros};
 use squall_runner::RunError;
+use squall_scenario::Scenario;
 use squall_scenario::units::text::duration;
-use squall_scenario::{Scenario, Secrets};
-use squall_testbed::PlannedRun;
+use squall_testbed::child::ChildOutcome;
+use squall_testbed::{PlannedRun, Testbed};
 
+use crate::{Ended, Executor, Stop};
 use cache::{RunCache, RunFacts};
+
+/// The time reserved for the replay of the result is its expected duration times this factor, plus
+/// [`REPLAY_MARGIN`].
+const REPLAY_FACTOR: f64 = 1.25;
+const REPLAY_MARGIN: Duration = Duration::from_millis(200);
+
+/// Executes one run in a child process.
+pub fn run_once(
+    executor: &Executor,
+    testbed: &Testbed,
+    work: impl Fn() -> RunResult,
+) -> Result<RunResult, Stop> {
+    let ended = executor.pool(|(): &(), _| work()).first_of(&[()])?;
+    Ok(RunResult::of_child(testbed, ended).1)
+}
+
+/// Shrinks `scenario`, whose run had the result `first`, and leaves enough time for one more run.
+/// Returns the smallest scenario, its result, and the reason if the search was stopped.
+pub fn search(
+    executor: &Executor,
+    testbed: &Testbed,
+    (scenario, first): (&Scenario, &RunResult),
+    goal: ShrinkGoal<'_>,
+    mut on_progress: impl FnMut(&ShrinkStatistics),
+) -> (ShrunkScenario, RunResult, Option<Stop>) {
+    let mut shrinker = Shrinker::new(scenario, goal);
+    let mut results = BTreeMap::from([(RunId::ORIGINAL, first.clone())]);
+    let mut cache = RunCache::default();
+    cache.insert(scenario, first);
+    let mut pool = executor.pool(|request: &RunRequest, _| {
+        // A candidate that cannot be planned counts as not failing.
+        let run = testbed.plan_scenario(Scenario::clone(&request.scenario));
+        run.map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
+    });
+
+    loop {
+        let requests = shrinker.next_runs(executor.jobs);
+        let best = shrinker.best();
+        let best_result = results[&best.run].clone();
+        if requests.is_empty() {
+            return (best, best_result, None);
+        }
+        on_progress(&best.statistics);
+
+        let reserve = best_result.elapsed.mul_f64(REPLAY_FACTOR) + REPLAY_MARGIN;
+        let before = |end: Instant| end.checked_sub(reserve).unwrap_or_else(Instant::now);
+        pool.deadline = executor.deadline.map(before);
+
+        // A known result may make the other requests obsolete.
+        let known = requests.iter().find_map(|it| Some((it.clone(), cache.get(&it.scenario)?)));
+        let execute = || pool.first_of(&requests).map(|it| RunResult::of_child(testbed, it));
+        let (request, result) = match known.map_or_else(execute, Ok) {
+            Ok(ended) => ended,
+            Err(stop) => return (best, best_result, Some(stop)),
+        };
+        cache.insert(&request.scenario, &result);
+        shrinker.record(request.id, result.failures.iter().cloned());
+        results.insert(request.id, result);
+    }
+}
 
 /// The parts of a run's result that shrinking needs.
 #[derive(Clone, Serialize, Deserialize)]
@@ -34,10 +95,8 @@ pub struct RunResult {
     pub trace_hash: String,
     /// Real time of the child process.
     pub elapsed: Duration,
-    /// The error that prevented the run.
+    /// The error that prevented the run, or the output of a child process without a result.
     pub error: Option<String>,
-    /// The output of a child process that ended without a result.
-    pub output: String,
     /// `None` if the run did not complete.
     facts: Option<RunFacts>,
 }
@@ -62,6 +121,20 @@ impl RunResult {
         Self { error: Some(error.to_string()), ..Self::new(Verdict::Inconclusive) }
     }
 
+    fn of_child<J>(
+        testbed: &Testbed,
+        Ended { job, outcome, elapsed }: Ended<J, Self>,
+    ) -> (J, Self) {
+        let result = match outcome {
+            ChildOutcome::Value(result) => result,
+            ChildOutcome::Failed(why, output) => Self {
+                error: Some(testbed.base().secrets.masked(format!("{why}\n{output}").trim_end())),
+                ..Self::simulator_error(&why.to_string())
+            },
+        };
+        (job, Self { elapsed, ..result })
+    }
+
     /// A hang or crash counts as a failure, so it can be shrunk too.
     fn simulator_error(what: &str) -> Self {
         let check = FailedCheck { what: format!("simulator error: {what}"), phase: None };
@@ -69,18 +142,8 @@ impl RunResult {
     }
 
     fn new(verdict: Verdict) -> Self {
-        let (failures, activity, holders, trace_hash, elapsed, error, output) = Default::default();
-        Self {
-            verdict,
-            failures,
-            activity,
-            holders,
-            trace_hash,
-            elapsed,
-            error,
-            output,
-            facts: None,
-        }
+        let (failures, activity, holders, trace_hash, elapsed, error) = Default::default();
+        Self { verdict, failures, activity, holders, trace_hash, elapsed, error, facts: None }
     }
 }
 
@@ -99,135 +162,4 @@ fn holders(scenario: &Scenario, record: &RunRecord) -> Vec<String> {
     }
     all.dedup();
     all
-}
-
-/// The reason why runs were cancelled.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Stop {
-    Time,
-    Interrupt,
-}
-
-impl fmt::Display for Stop {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Time => "`--max-time` was reached",
-            Self::Interrupt => "the command was interrupted",
-        })
-    }
-}
-
-/// The runs in progress.
-pub struct ShrinkPool<'a> {
-    children: ChildPool<RunId, RunResult>,
-    started: BTreeMap<RunId, Instant>,
-    /// The argument of the last call of [`Self::set_runs`].
-    requests: Vec<RunRequest>,
-    cache: RunCache,
-    /// The result of a request that needs no run.
-    cached: Option<(RunId, RunResult)>,
-    deadline: Option<Instant>,
-    interrupt: BorrowedFd<'a>,
-    secrets: Arc<Secrets>,
-}
-
-impl<'a> ShrinkPool<'a> {
-    /// Creates a pool whose runs each take at most `run_timeout`, and all end by `deadline`.
-    pub fn new(
-        run_timeout: Duration,
-        deadline: Option<Instant>,
-        interrupt: BorrowedFd<'a>,
-        secrets: Arc<Secrets>,
-    ) -> Self {
-        Self {
-            children: ChildPool::new(ChildLimits { real_time: run_timeout, ..Default::default() }),
-            started: BTreeMap::new(),
-            requests: Vec::new(),
-            cache: RunCache::default(),
-            cached: None,
-            deadline,
-            interrupt,
-            secrets,
-        }
-    }
-
-    /// Executes a single run. The pool must be empty.
-    pub fn run_one(
-        &mut self,
-        run: impl FnOnce() -> RunResult,
-    ) -> Result<Result<RunResult, Stop>, ForkError> {
-        self.start(RunId::ORIGINAL, run)?;
-        Ok(self.wait(Duration::ZERO)?.map(|(_, result)| result))
-    }
-
-    /// Adds the result of a run that [`Self::run_one`] executed, so that no candidate repeats it.
-    pub fn add_result(&mut self, scenario: &Scenario, result: &RunResult) {
-        self.cache.insert(scenario, result);
-    }
-
-    /// Starts the requested runs that are not in progress, and cancels all others. Starts none if
-    /// the result of one is already known, because that may make the others obsolete.
-    pub fn set_runs(
-        &mut self,
-        requests: &[RunRequest],
-        run: impl Fn(&Scenario) -> RunResult,
-    ) -> Result<(), ForkError> {
-        self.requests = requests.to_vec();
-        self.cached = requests.iter().find_map(|it| Some((it.id, self.cache.get(&it.scenario)?)));
-        let known = self.cached.as_ref().map(|(id, _)| *id);
-        self.retain(|id| Some(*id) != known && requests.iter().any(|request| request.id == *id));
-        if known.is_some() {
-            return Ok(());
-        }
-        for request in requests {
-            if !self.started.contains_key(&request.id) {
-                self.start(request.id, || run(&request.scenario))?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Blocks until a run ends. Cancels all runs after an interrupt, or if only `reserve` is left
-    /// until the deadline. The pool must not be empty.
-    pub fn wait(
-        &mut self,
-        reserve: Duration,
-    ) -> Result<Result<(RunId, RunResult), Stop>, ForkError> {
-        if let Some(cached) = self.cached.take() {
-            return Ok(Ok(cached));
-        }
-        let until = self.deadline.map(|end| end.checked_sub(reserve).unwrap_or_else(Instant::now));
-        let event = self.children.wait(until, Some(self.interrupt));
-        let (id, outcome) = match event? {
-            PoolEvent::Ended(id, outcome) => (id, outcome),
-            PoolEvent::Timeout => return Ok(Err(self.cancel(Stop::Time))),
-            PoolEvent::Interrupt => return Ok(Err(self.cancel(Stop::Interrupt))),
-            PoolEvent::Empty => unreachable!("no run is in progress"),
-        };
-        let result = outcome.value().unwrap_or_else(|(what, output)| RunResult {
-            output: self.secrets.masked(output.trim_end()),
-            ..RunResult::simulator_error(&what)
-        });
-        let elapsed = self.started.remove(&id).map(|start| start.elapsed()).unwrap_or_default();
-        let result = RunResult { elapsed, ..result };
-        if let Some(request) = self.requests.iter().find(|request| request.id == id) {
-            self.cache.insert(&request.scenario, &result);
-        }
-        Ok(Ok((id, result)))
-    }
-
-    fn start(&mut self, id: RunId, run: impl FnOnce() -> RunResult) -> Result<(), ForkError> {
-        self.started.insert(id, Instant::now());
-        self.children.start(id, run)
-    }
-
-    fn retain(&mut self, is_wanted: impl Fn(&RunId) -> bool) {
-        self.children.retain(&is_wanted);
-        self.started.retain(|id, _| is_wanted(id));
-    }
-
-    fn cancel(&mut self, stop: Stop) -> Stop {
-        self.retain(|_| false);
-        stop
-    }
 }

@@ -15,10 +15,8 @@ use squall_record::{FailedCheck, Selection, Summary, Verdict};
 use squall_runner::call_inventory::{CallSink, count_calls};
 use squall_runner::event_counts::EventCountsSink;
 use squall_runner::{RunError, RunOptions};
-use squall_scenario::ScenarioPlan;
-use squall_subprocess::cache::FileCache;
 
-use crate::{PlannedRun, Project, child, fingerprint};
+use crate::{PlannedRun, Project, fingerprint, preliminary};
 
 #[derive(Serialize, Deserialize)]
 struct Outcome {
@@ -40,50 +38,33 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
     let replay = replay.map(|command| format!("replay: {command}"));
     let failover = project.selection.explore.then(|| generator.plan_failover(&selection));
     let failover = failover.flatten().map(|plan| project.run(plan, BASELINE_SEED));
-    let entry = project.is_from_files.then(|| cache_entry(&run.plan, failover.is_some())).flatten();
-    let cached = entry.as_ref().and_then(|(cache, key)| cache.get(key));
-    let outcome = if let Some(cached) = cached.and_then(|text| serde_json::from_str(&text).ok()) {
-        cached
-    } else {
-        let status = "running the scenario without generated faults";
-        let execute = |run| child::run(&**frontend, status, |_| simulate(run, generator));
-        let outcome = match failover.as_ref().map(execute) {
-            Some(Ok(outcome)) if outcome.note.is_none() => Ok(outcome),
-            // Only a run without the failover shows whether the scenario fails without faults.
-            Some(Ok(first)) => execute(&run).map(|second| Outcome {
-                note: second.note,
-                is_unsupported: first.is_unsupported || second.is_unsupported,
-                ..first
-            }),
-            Some(Err(_)) | None => execute(&run),
-        };
-        let outcome = outcome.map_err(|error| {
-            let message =
-                format!("the run without faults has no result: {}", secrets.masked(&error));
-            let origin = Origin::new(file.clone(), 0);
-            Diagnostic { help: replay.clone(), ..Diagnostic::at(origin, message) }
-        })?;
-        if let Some((cache, key)) = entry.filter(|_| !outcome.is_unsupported)
-            && let Ok(text) = serde_json::to_string(&outcome)
-        {
-            // Without the entry, the next command only repeats the run.
-            drop(cache.insert(&key, &text));
-        }
-        outcome
+    let key = project.is_from_files.then(|| fingerprint::digest(&run.plan)).flatten();
+    let key = key.map(|digest| digest ^ u128::from(failover.is_some()));
+
+    let status = "running the scenario without generated faults";
+    let execute = |run| preliminary::run(&**frontend, status, |_| simulate(run, generator));
+    let measure = || match failover.as_ref().map(execute) {
+        Some(Ok(outcome)) if outcome.note.is_none() => Ok(outcome),
+        // Only a run without the failover shows whether the scenario fails without faults.
+        Some(Ok(first)) => execute(&run).map(|second| Outcome {
+            note: second.note,
+            is_unsupported: first.is_unsupported || second.is_unsupported,
+            ..first
+        }),
+        Some(Err(_)) | None => execute(&run),
     };
+    let outcome = preliminary::cached("baselines", key, |it: &Outcome| !it.is_unsupported, measure);
+    let outcome = outcome.map_err(|error| {
+        let message = format!("the run without faults has no result: {}", secrets.masked(&error));
+        Diagnostic { help: replay.clone(), ..Diagnostic::at(Origin::new(file.clone(), 0), message) }
+    })?;
+
     // Steps are shifted to repeat a known failure.
     if let Some(note) = outcome.note.filter(|_| !project.selection.shift_steps) {
         let replay = replay.map(|line| format!("\n  {line}")).unwrap_or_default();
         frontend.print(&format!("note: {note}{replay}"));
     }
     Ok(outcome.baseline)
-}
-
-/// Returns the cache and the key of a plan's outcome, or `None` if the user has no cache directory
-/// or an input cannot be identified.
-fn cache_entry(plan: &ScenarioPlan, has_failover: bool) -> Option<(FileCache, String)> {
-    let digest = fingerprint::digest(plan)? ^ u128::from(has_failover);
-    Some((FileCache::new("baselines")?, format!("{digest:032x}")))
 }
 
 fn simulate(run: &PlannedRun, generator: &RunGenerator) -> Result<Outcome, RunError> {

@@ -14,7 +14,7 @@ use squall_runner::syscall_inventory::{PhaseLog, SyscallSink, distinct_syscalls}
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::ExecStep;
 
-use crate::{PlannedRun, Project, child};
+use crate::{PlannedRun, Project, preliminary};
 
 /// The reason why no call can be tested.
 #[derive(Debug)]
@@ -35,7 +35,8 @@ pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory,
     let run = project.run(plan, BASELINE_SEED);
     let status = "running the scenario without faults, to find its calls";
     let (summary, inventory) =
-        child::run(frontend, status, |_| simulate(project, &run, scope)).map_err(no_result)?;
+        preliminary::run(frontend, status, |_| simulate(project, &run, scope))
+            .map_err(no_result)?;
     // An invariant such as `recovers` can be decided only in a run with a fault.
     let may_need_fault = !base.scenario.invariants.is_empty() && summary.unsupported.is_empty();
     let (verdict, checks) = match summary.verdict {

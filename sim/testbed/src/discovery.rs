@@ -5,8 +5,9 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
 
+use crate::child::Progress;
 use crate::examples::credentials;
-use crate::{OpenError, Project, child, project};
+use crate::{OpenError, Project, preliminary, project};
 
 /// A system, and the requests that work against it.
 pub struct DefaultScenario {
@@ -71,7 +72,7 @@ pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
 
 fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenError> {
     let status = "starting the system";
-    child::run(&*project.frontend, status, |report| {
+    preliminary::run(&*project.frontend, status, |reporter| {
         let variables = plan.client_variables(&plan.inputs.directory);
         let examples = &project.examples.examples;
         let mut outcome = squall_discovery::discover(
@@ -79,7 +80,7 @@ fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenE
             variables,
             examples.clone(),
             squall_service::exec,
-            report,
+            move |percent, activity| reporter.send(&Progress::Activity(percent, activity.into())),
         )?;
         match (credentials(&examples.requests), &mut outcome) {
             (Some(secrets), DiscoveryOutcome::NoWorkingRequest(record)) => {

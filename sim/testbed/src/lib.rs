@@ -16,22 +16,26 @@
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed on any platform, and its verdict |
 //! | `controls` | runs each control of a scenario at most once |
-//! | `child` | executes discovery and the baseline in a child process |
+//! | `platform` | Docker or a Kubernetes cluster |
+//! | [`child`] | child processes with time and memory limits |
+//! | `preliminary` | executes discovery and the baseline, and caches their results |
 //! | [`images`] | finds, builds and pulls images |
 //! | [`fingerprint`] | the versions and hashes of a run's inputs |
-//! | `frontend` | progress output |
+//! | `frontend` | limits and progress output |
 //!
 //! Out of scope: reports, and running many seeds.
 
 mod baseline;
 mod calls;
-mod child;
+pub mod child;
 mod controls;
 mod discovery;
 mod examples;
 pub mod fingerprint;
 mod frontend;
 pub mod images;
+mod platform;
+mod preliminary;
 mod project;
 mod run;
 mod testbed;
@@ -41,6 +45,7 @@ pub use calls::NoCalls;
 pub use discovery::DefaultScenario;
 pub use examples::request_option;
 pub use frontend::Frontend;
+pub use platform::{PlatformError, RealPlatform};
 pub use project::{Project, RequestHint};
 pub use run::PlannedRun;
 pub use testbed::{OpenError, Testbed};

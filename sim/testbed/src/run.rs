@@ -14,6 +14,7 @@ use squall_scenario::ScenarioPlan;
 use squall_service::exec;
 
 use crate::controls::ControlCache;
+use crate::{PlatformError, RealPlatform};
 
 /// The plan of one seed, with its generated commands and faults.
 ///
@@ -29,9 +30,16 @@ pub struct PlannedRun {
 }
 
 impl PlannedRun {
-    /// Creates a run that shares no controls with others.
+    /// Creates a run whose controls are derived from its own plan.
     pub fn new(plan: ScenarioPlan, seed: u64) -> Self {
-        Self { plan, seed, control_source: None, controls: ControlCache::new() }
+        let control_source = Some(Arc::new(plan.clone()));
+        Self { plan, seed, control_source, controls: ControlCache::new() }
+    }
+
+    /// Returns the run of another seed of the same scenario, which shares the controls of this one.
+    #[must_use]
+    pub fn with_plan(&self, plan: ScenarioPlan, seed: u64) -> Self {
+        Self { plan, seed, ..self.clone() }
     }
 
     /// Simulates the run, and returns its complete record with secrets masked.
@@ -56,16 +64,7 @@ impl PlannedRun {
         &self,
         check: impl FnOnce(RunRecord) -> RunRecord,
     ) -> Result<RunRecord, RunError> {
-        self.run_and_check(simulate_control, check)
-    }
-
-    /// Like [`Self::simulate_and_check`], on the platform on which `run` executes a plan.
-    pub fn run_and_check<E>(
-        &self,
-        run: impl Fn(&ScenarioPlan, &RunOptions) -> Result<RunRecord, E>,
-        check: impl FnOnce(RunRecord) -> RunRecord,
-    ) -> Result<RunRecord, E> {
-        self.finish(check(run(&self.plan, &self.options())?), &(), run)
+        self.finish(check(simulate_control(&self.plan, &self.options())?), &(), simulate_control)
     }
 
     /// Like [`Self::simulate`], with observations that do not change the run. The record and the
@@ -85,31 +84,17 @@ impl PlannedRun {
         Ok(inspection)
     }
 
-    /// Executes the run on Docker, and returns its record with secrets masked. The run must be from
-    /// [`Testbed::open_real`](crate::Testbed::open_real).
-    #[cfg(feature = "docker")]
-    pub fn run_on_docker(
+    /// Like [`Self::simulate_and_check`], on a real platform. The plan must be one for that platform,
+    /// as from [`Testbed::open_real`](crate::Testbed::open_real).
+    pub fn run_on(
         &self,
+        platform: &RealPlatform,
         options: &RunOptions,
         progress: Arc<dyn ProgressListener>,
-    ) -> Result<RunRecord, squall_platform_docker::Error> {
-        use squall_platform_docker::run;
-        let record = run(&self.plan, options, progress.clone())?;
-        self.finish(record, &*progress, |plan, options| run(plan, options, Arc::new(())))
-    }
-
-    /// Executes the run on a Kubernetes cluster, and returns its record with secrets masked. The run
-    /// must be from [`Testbed::open_real`](crate::Testbed::open_real).
-    #[cfg(feature = "kubernetes")]
-    pub fn run_on_kubernetes(
-        &self,
-        context: &squall_platform_kubernetes::ClusterContext,
-        options: &RunOptions,
-        progress: Arc<dyn ProgressListener>,
-    ) -> Result<RunRecord, squall_platform_kubernetes::Error> {
-        use squall_platform_kubernetes::run;
-        let record = run(&self.plan, context, options, progress.clone())?;
-        self.finish(record, &*progress, |plan, options| run(plan, context, options, Arc::new(())))
+        check: impl FnOnce(RunRecord) -> RunRecord,
+    ) -> Result<RunRecord, PlatformError> {
+        let record = check(platform.run(&self.plan, options, progress.clone())?);
+        self.finish(record, &*progress, |plan, options| platform.run(plan, options, Arc::new(())))
     }
 
     /// Returns the default options with this run's seed.

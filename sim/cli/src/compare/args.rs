@@ -2,14 +2,13 @@
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::ValueEnum;
 use squall_record::Selection;
 use squall_report::comparison::SEEDS_MIN;
 use squall_sweep::SeedRange;
 
-use crate::options::duration;
+use crate::options::ExecutionArgs;
 use crate::scenarios;
 
 const EXAMPLES: &str = "\
@@ -73,15 +72,11 @@ pub(crate) struct CompareArgs {
     /// The seeds to run, at least 11: A..B (excluding B) or A..=B
     #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = seeds)]
     pub(crate) seeds: SeedRange,
-    /// Number of parallel runs [default: the number of cores]
-    #[arg(long, value_name = "N")]
-    pub(crate) jobs: Option<NonZeroUsize>,
-    /// Kill a run after this real time
-    #[arg(long, value_name = "LIMIT", default_value = "2m", value_parser = duration)]
-    pub(crate) run_timeout: Duration,
     /// Output format
     #[arg(long, value_enum, default_value_t = CompareFormat::Text)]
     pub(crate) format: CompareFormat,
+    #[command(flatten)]
+    pub(crate) execution: ExecutionArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

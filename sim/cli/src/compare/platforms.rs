@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use squall_record::PlatformKind;
 use squall_report::comparison::PlatformComparison;
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
@@ -14,7 +15,7 @@ use super::{records, runs};
 use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
-use crate::{docker, kubernetes, origin};
+use crate::{origin, platform};
 
 /// Runs a scenario in the simulation and on Docker, or on a cluster if it uses Kubernetes
 /// manifests.
@@ -55,17 +56,16 @@ pub(super) fn run_both(
         print_stderr(format_args!("real run {number} of {}", args.runs));
         let options =
             RunOptions { seed, records_exchanges: args.html.is_some(), ..RunOptions::default() };
-        let record = match &real.plan.cluster {
-            PlannedSystem::Compose(_) => docker::run(&real, &options, Arc::new(()))?,
-            PlannedSystem::Kubernetes(..) => {
-                let context = kubernetes::context(args.context.as_deref())?;
-                kubernetes::run(&real, &context, &options, Arc::new(()))?
-            }
+        let kind = match &real.plan.cluster {
+            PlannedSystem::Compose(_) => PlatformKind::Docker,
+            PlannedSystem::Kubernetes(..) => PlatformKind::Kubernetes,
         };
+        let (record, _) =
+            platform::run(&real, (kind, args.context.as_deref()), &options, Arc::new(()))?;
         runs.push(record.summary.clone());
         first.get_or_insert(record);
     }
-    let seeds = runs::run_all(args, &[("the simulation", &testbed)])?.concat();
+    let seeds = runs::run_all(args, context, &[("the simulation", &testbed)])?.concat();
     let (name, tolerance) =
         (&simulated.plan.scenario.name, super::tolerance(&simulated.plan.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {

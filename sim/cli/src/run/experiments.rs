@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::os::fd::AsFd;
 use std::path::Path;
 use std::time::Instant;
 
@@ -14,7 +13,7 @@ use squall_scenario::file::relocate::relocate;
 use squall_scenario::file::write::write;
 use squall_sweep::SweepScenario;
 use squall_sweep::experiments::{
-    self, ExperimentResults, ExperimentRun, ExperimentSettings, ExperimentUpdate, RunSelection,
+    self, ExperimentResults, ExperimentRun, ExperimentSettings, RunSelection,
 };
 use squall_sweep::finding::Finding;
 use squall_testbed::Testbed;
@@ -24,10 +23,9 @@ use squall_view::output::OutputFormat;
 use crate::args::RunArgs;
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
-use crate::interrupt::InterruptSignal;
 use crate::options::Format;
 use crate::sweep::findings;
-use crate::{files, origin, parallel};
+use crate::{files, origin};
 
 /// Runs all experiments. `started` is the start of the command.
 pub(super) fn run(
@@ -51,32 +49,13 @@ pub(super) fn run(
     }
     let settings = ExperimentSettings {
         seed: args.run.seed.unwrap_or(testbed.default_seed()),
-        jobs: parallel::jobs(args.jobs),
         records_exchanges: args.record.is_some() || args.reports.need_traces(),
     };
-    let (interrupt, frontend) =
-        (InterruptSignal::new().map_err(simulator_error)?, context.frontend());
-    let (mut ended, mut last_result) = (0, Instant::now());
-    let results = experiments::run(testbed, settings, interrupt.as_fd(), |update| match update {
-        ExperimentUpdate::Ended { experiment, has_known_cause } => {
-            (ended, last_result) = (ended + 1, Instant::now());
-            frontend.show_status(None);
-            if is_listed && printed.is_ok() {
-                printed = report.experiment(experiment, &names, has_known_cause);
-            }
-        }
-        ExperimentUpdate::Tick { is_reproducing } => {
-            let activity = if is_reproducing {
-                "reproducing and tracing the failures".to_owned()
-            } else {
-                format!("{ended} of {} experiments", names.len())
-            };
-            let percent = (100 * ended / names.len()).min(100) as u8;
-            frontend.show_status(Some((last_result.elapsed(), percent, &activity)));
+    let results = experiments::run(&context.executor()?, testbed, settings, |ended, is_known| {
+        if is_listed && printed.is_ok() {
+            printed = report.experiment(ended, &names, is_known);
         }
     });
-    frontend.show_status(None);
-    drop(interrupt);
     let mut results = results.map_err(simulator_error)?;
     let replay = |run: &RunSelection| {
         let selection =

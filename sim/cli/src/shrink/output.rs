@@ -8,7 +8,8 @@ use squall_record::{Selection, Signature, Verdict};
 use squall_scenario::file::write::write;
 use squall_scenario::file::{Located, SavedFinding, relocate};
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_sweep::shrink::{RunResult, Stop};
+use squall_sweep::Stop;
+use squall_sweep::shrink::RunResult;
 use squall_view::output::OutputFormat;
 
 use super::INTERRUPTED;

@@ -1,19 +1,16 @@
 //! Arguments of `squall sweep`.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::builder::ArgPredicate;
 use squall_explore::BASELINE_SEED;
-use squall_explore::isolated::ChildLimits;
 use squall_record::Selection;
 use squall_record::calls::CallScope;
 use squall_sweep::{SeedRange, SweepShard};
 
 use super::cluster::ClusterArgs;
 use crate::args::is_selection;
-use crate::options::Format;
+use crate::options::{ExecutionArgs, Format};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -60,14 +57,11 @@ pub(crate) struct SweepArgs {
     /// `--table` each scenario's `seed`, or 1]
     #[arg(long, value_name = "A..B", allow_hyphen_values = true)]
     pub(crate) seeds: Option<SeedRange>,
-    /// Start no new runs after this real time, such as 90s or 10m
-    #[arg(long, value_name = "LIMIT", value_parser = duration)]
-    pub(crate) max_time: Option<Duration>,
     /// Stop at the first failure or simulator error
     #[arg(long)]
     pub(crate) until_failure: bool,
     /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first.
-    /// Takes up to about 20 minutes per failure, in addition to `--max-time`
+    /// Takes up to 20 minutes per failure
     #[arg(long)]
     pub(crate) shrink: bool,
     /// Find the distinct calls in a run without faults, and make each fail: lose its request or
@@ -77,9 +71,6 @@ pub(crate) struct SweepArgs {
     /// With `--each-call`, list all calls even if there are many
     #[arg(short, long, requires = "each_call")]
     pub(crate) verbose: bool,
-    /// Number of parallel runs [default: the number of cores, or 1 per worker with `--cluster`]
-    #[arg(long, value_name = "N")]
-    pub(crate) jobs: Option<NonZeroUsize>,
     #[command(flatten)]
     pub(crate) selection: Selection,
     /// Write an HTML report of the failures, including some of the failed runs
@@ -98,12 +89,8 @@ pub(crate) struct SweepArgs {
     /// `longest_outage_ms.PHASE`, or either half of such a name. JSON output includes all metrics
     #[arg(long, help_heading = "Results", value_name = "NAME")]
     pub(crate) metric: Vec<String>,
-    /// Real time after which a run is killed and reported as hung
-    #[arg(long, help_heading = "Execution", value_name = "LIMIT", default_value = "120s", value_parser = duration)]
-    pub(crate) run_timeout: Duration,
-    /// Memory limit per run, in MiB
-    #[arg(long, help_heading = "Execution", value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
-    pub(crate) memory_limit: u64,
+    #[command(flatten)]
+    pub(crate) execution: ExecutionArgs,
     /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
     /// `0%`, the default with `--each-call`, repeats none
     #[arg(long, help_heading = "Execution", value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
@@ -152,10 +139,6 @@ impl SweepArgs {
             if self.each_call.is_some() { BASELINE_SEED.to_string() } else { "0..100".to_owned() };
         self.seeds.unwrap_or_else(|| default.parse().expect("the default range is valid"))
     }
-
-    pub(super) fn limits(&self) -> ChildLimits {
-        ChildLimits { real_time: self.run_timeout, memory_bytes: self.memory_limit << 20 }
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -192,13 +175,6 @@ fn add_heading(arg: clap::Arg) -> clap::Arg {
         "explore" | "variant" => arg.display_order(0),
         _ if is_selection(&arg) => arg.help_heading("System and workload"),
         _ => arg,
-    }
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    match crate::options::duration(text) {
-        Ok(Duration::ZERO) => Err("the duration must be greater than zero".to_owned()),
-        read => read,
     }
 }
 

@@ -10,6 +10,7 @@ use super::args::SweepArgs;
 use crate::args::child_options;
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, setup_error, simulator_error};
+use crate::options::ExecutionArgs;
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Kubernetes")]
@@ -18,7 +19,8 @@ pub(crate) struct ClusterArgs {
     /// killed, repeat it to resume the sweep
     #[arg(long = "cluster", value_name = "CONTEXT")]
     pub(super) context: Option<String>,
-    /// Number of pods. Each requests one CPU and `--memory-limit` per parallel run (`--jobs`)
+    /// Number of pods. Each requests one CPU and `--memory-limit` per parallel run (`--jobs`),
+    /// by default 2048 MiB and one run
     #[arg(long, value_name = "N", default_value_t = 4, requires = "context", value_parser = clap::value_parser!(u16).range(1..=200))]
     workers: u16,
     /// The pods' image. It needs sh, coreutils, flock, gzip, GNU tar, and any installed programs that
@@ -37,8 +39,13 @@ pub(crate) struct ClusterArgs {
 
 impl ClusterArgs {
     /// Returns true in the client and in the workers of a cluster sweep.
-    pub(super) fn is_used(&self) -> bool {
+    pub(crate) fn is_used(&self) -> bool {
         self.context.is_some() || self.serve.is_some()
+    }
+
+    /// Lowers the default memory limit, because a pod requests all of it.
+    pub(crate) fn defaults(&self, execution: ExecutionArgs) -> ExecutionArgs {
+        ExecutionArgs { memory_limit: execution.memory_limit.or(Some(2048)), ..execution }
     }
 }
 
@@ -48,11 +55,12 @@ pub(super) fn options(
     scenarios: &[SweepScenario],
     context: &Context,
 ) -> Option<ClusterOptions> {
+    let settings = context.frontend.child_settings();
     let mut worker_args = vec![
         "sweep".to_owned(),
         format!("--serve={IMAGE_TABLE}"),
-        format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
-        format!("--memory-limit={}", args.memory_limit),
+        format!("--run-timeout={}ms", settings.real_time.as_millis().max(1)),
+        format!("--memory-limit={}", settings.memory_bytes >> 20),
     ];
     worker_args.extend(child_options(&context.invocation, &args.selection, None));
     worker_args.push("--".to_owned());
@@ -61,10 +69,9 @@ pub(super) fn options(
         context: args.cluster.context.clone()?,
         workers: args.cluster.workers,
         image: args.cluster.worker_image.clone(),
-        jobs: args.jobs.unwrap_or(NonZeroUsize::MIN),
-        limits: args.limits(),
+        jobs: context.jobs.unwrap_or(NonZeroUsize::MIN),
         worker_args,
-        frontend: context.frontend(),
+        frontend: context.frontend.clone(),
     })
 }
 
@@ -72,6 +79,7 @@ pub(super) fn options(
 pub(super) fn serve(args: &SweepArgs, images: &Path, context: &Context) -> CommandResult {
     let programs = ImageTable::read(images).map_err(setup_error)?.replaying(&context.programs);
     let context = context.with_programs(programs);
-    cluster::serve(&super::open(args, &context)?, args.limits()).map_err(simulator_error)?;
+    let settings = context.frontend.child_settings();
+    cluster::serve(&super::open(args, &context)?, settings).map_err(simulator_error)?;
     Ok(CommandExit::Passed)
 }

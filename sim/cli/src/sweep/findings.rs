@@ -3,7 +3,6 @@
 //! Out of scope: selecting the trials and deciding the status (`squall_sweep::finding`).
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use squall_container::ProjectBoundary;
 use squall_record::sweep::{
@@ -18,10 +17,9 @@ use squall_view::output::FINDINGS;
 use super::args::SweepArgs;
 use crate::args::{FailureArg, SHRINK_RUNS, SHRINK_TIME, SelectedRun, ShrinkArgs};
 use crate::context::Context;
-use crate::exit::{CommandExit, bad_input, print_stderr, reject_input};
+use crate::exit::{CommandExit, bad_input, print_stderr, reject_input, stopped};
 use crate::scenarios::{self, ResolvedFile};
-use crate::trials::{self, TrialLimits};
-use crate::{origin, parallel, shrink};
+use crate::{origin, shrink};
 
 /// The limit of the trials that measure a failure rate, unless the sweep has more seeds.
 const MEASURED_RUNS: u64 = 200;
@@ -30,8 +28,6 @@ const MEASURED_RUNS: u64 = 200;
 pub(super) struct SweepFindings {
     /// A finding has no trials if another shard runs them.
     saved: Vec<(Finding, Option<TrialTally>)>,
-    /// The part of `--max-time` that is left for the sweep.
-    pub(super) time_left: Option<Duration>,
 }
 
 impl SweepFindings {
@@ -43,10 +39,10 @@ impl SweepFindings {
         call_faults: &[SweepScenario],
         context: &Context,
     ) -> Result<Self, CommandExit> {
-        let (start, seeds) = (Instant::now(), args.seeds_or_default());
+        let seeds = args.seeds_or_default();
         let is_first_shard = args.shard.run_range(&SweepGrid { scenarios: 1, seeds }).start == 0;
         let runs_min = if args.each_call.is_some() { MEASURED_RUNS } else { 0 };
-        let limits = limits(args, runs_min, args.max_time.map(|time| time / 2));
+        let executor = context.executor()?.with_share(0.5);
         let mut saved = Vec::new();
         for source in scenarios {
             let file = Path::new(&source.file);
@@ -57,13 +53,12 @@ impl SweepFindings {
                 let Some(finding) = finding else { continue };
                 let trials = is_first_shard.then(|| {
                     print_stderr(format_args!("trying {}", finding.path.display()));
-                    trials::verify(&finding, limits)
+                    finding.verify(&executor, seed_count(args).max(runs_min)).map_err(stopped)
                 });
                 saved.push((finding, trials.transpose()?));
             }
         }
-        let spent = if saved.is_empty() { Duration::ZERO } else { start.elapsed() };
-        Ok(Self { saved, time_left: args.max_time.map(|time| time - spent.min(time / 2)) })
+        Ok(Self { saved })
     }
 
     /// Returns the first failed trial of each finding, unless `allow_failure` covers it.
@@ -188,24 +183,19 @@ fn save(
         },
         output: Some(path),
         max_runs: SHRINK_RUNS,
-        max_time: SHRINK_TIME,
-        jobs: args.jobs,
-        run_timeout: args.run_timeout,
+        execution: args.execution,
         failure: FailureArg { failure: failure.signature.as_ref().map(Signature::to_string) },
     };
     print_stderr(format_args!("shrinking: {}", failure.name));
-    let Ok(saved) = shrink::minimize(&shrinking, context)? else { return Ok(None) };
-    saved.measure(limits(args, MEASURED_RUNS, Some(SHRINK_TIME)), &summary.failures, context)
+    let executor = context.executor()?;
+    let shrunk = shrink::minimize(&shrinking, context, &executor.within(SHRINK_TIME))?;
+    let Ok(saved) = shrunk else { return Ok(None) };
+    let runs_max = seed_count(args).max(MEASURED_RUNS);
+    saved.measure(&executor.within(SHRINK_TIME), runs_max, &summary.failures, context)
 }
 
-/// Allows as many trials as the sweep has seeds, but at least `runs_min`, for `time` from now.
-fn limits(args: &SweepArgs, runs_min: u64, time: Option<Duration>) -> TrialLimits {
-    TrialLimits {
-        runs: u64::try_from(args.seeds_or_default().count()).unwrap_or(u64::MAX).max(runs_min),
-        deadline: time.and_then(|time| Instant::now().checked_add(time)),
-        jobs: parallel::jobs(args.jobs),
-        child: args.limits(),
-    }
+fn seed_count(args: &SweepArgs) -> u64 {
+    u64::try_from(args.seeds_or_default().count()).unwrap_or(u64::MAX)
 }
 
 /// Creates the findings directory of a scenario file. The error is a message for the user.

@@ -79,7 +79,7 @@ fn print_runs(rows: &[TableRow], context: &Context) -> io::Result<()> {
 fn build(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
     let scenarios = super::open(args, context)?;
-    let rows = runs::run_all(args, &scenarios)?;
+    let rows = runs::run_all(args, context, &scenarios)?;
     // Without a completed run, every client and column would be reported as unknown.
     let has_names = args.client.is_some() || !args.columns.is_empty();
     if has_names && rows.iter().flat_map(|row| &row.runs).all(|run| run.summary.is_none()) {

@@ -1,30 +1,24 @@
 //! `squall why --causality`: finds when a failure became inevitable.
 
 use std::io::{self, Write};
-use std::time::Duration;
+use std::sync::Arc;
 
-use squall_explore::causality::{RUNS_MAX, analyze};
-use squall_explore::isolated::ChildLimits;
+use squall_explore::causality::analyze;
+use squall_inspect::InspectionRequest;
 use squall_record::causality::{Causality, Conclusion};
 use squall_record::{Branch, Signature};
 use squall_report::text::wrap;
-use squall_sweep::causality::{OriginalRun, branch_fails};
+use squall_testbed::Testbed;
 
 use super::WhyArgs;
 use crate::context::Context;
 use crate::exit::{
-    CommandExit, CommandResult, bad_input, check_stdout, inconclusive, simulator_error,
+    CommandExit, CommandResult, bad_input, check_stdout, inconclusive, simulator_error, stopped,
 };
 use crate::options::Format;
 use crate::output::{print_json, width};
-use crate::parallel::{self, run_all, run_batch};
 use crate::replay::check_recorded;
-use crate::sweep::progress::SweepProgress;
 use crate::text_stdout::TextStdout;
-
-/// These are high because the original run is known to end.
-const LIMITS: ChildLimits =
-    ChildLimits { real_time: Duration::from_secs(1_200), memory_bytes: 8 << 30 };
 
 pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
     if args.run.selection.branch.is_some() {
@@ -33,12 +27,15 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         ));
     }
     let (testbed, run) = context.plan(&args.run)?;
-    let jobs = parallel::jobs(args.jobs);
-    let original = run_all(&[&run], jobs, LIMITS, |run| OriginalRun::simulate(run), |_| false)?
-        .remove(0)
-        .value()
-        .unwrap_or_else(|(what, _)| Err(format!("the run has no result: {what}")));
-    let OriginalRun { summary, events } = original.map_err(simulator_error)?;
+    let executor = context.executor()?;
+
+    let original = executor.map(&[&run], |run| {
+        let inspection = run.inspect(InspectionRequest::default(), Arc::new(()));
+        inspection.map(|it| (it.events(), it.record.summary)).map_err(|error| error.to_string())
+    });
+    let original = original.map_err(stopped)?.remove(0).value().flatten();
+    let (events, summary) =
+        original.map_err(|why| simulator_error(run.plan.secrets.masked(&why)))?;
     check_recorded(&args.run, &run, &context.invocation, &summary)?;
     let Some(failure) = args.failure.select(&Signature::all(&summary))? else {
         let verdict = summary.verdict.as_str();
@@ -48,13 +45,12 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         )));
     };
     let end_ms = u32::try_from(summary.virtual_ms).unwrap_or(u32::MAX);
-    let mut progress = SweepProgress::new(RUNS_MAX - 1, None);
     let result = analyze(failure.clone(), events, end_ms, |branches: &[Branch]| {
         let fails = |branch: &Branch| branch_fails(&testbed, run.seed, *branch, &failure);
-        let outcomes = run_batch(&mut progress, branches, jobs, LIMITS, fails, |_| false);
+        let outcomes = executor.map(branches, fails).map_err(stopped);
         outcomes.map(|all| all.into_iter().map(|outcome| outcome.value().ok().flatten()).collect())
     })?;
-    progress.clear();
+
     let mut replay = args.run.replay(&context.invocation, Some(run.seed));
     replay.selection.branch = result.last_without_failure;
     check_stdout(print(
@@ -66,6 +62,14 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         Conclusion::Window { .. } | Conclusion::AlwaysFails => CommandExit::Passed,
         Conclusion::NoWindow => CommandExit::Inconclusive,
     })
+}
+
+/// Simulates a branch of a seed, and returns whether it has `failure`. Returns `None` after a simulator
+/// error or unsupported behaviour, because such a run has no signatures even if it fails.
+fn branch_fails(testbed: &Testbed, seed: u64, branch: Branch, failure: &Signature) -> Option<bool> {
+    let summary = testbed.plan_branch(Some(seed), Some(branch)).ok()?.simulate().ok()?.summary;
+    let fails = Signature::all(&summary).iter().any(|it| it.matches(failure));
+    summary.unsupported.is_empty().then_some(fails)
 }
 
 /// Prints the result. `command` runs the latest branch that does not have the failure.

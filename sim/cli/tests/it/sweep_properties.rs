@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use squall_explore::isolated::ChildOutcome;
 use squall_record::sweep::{SweepEnding, SweepOutcome, SweepSummary, SweepTally};
 use squall_sweep::ChildRunResult;
+use squall_testbed::child::ChildOutcome;
 
 use crate::common::{self, out, squall, write};
 

@@ -142,7 +142,7 @@ fn base_directory() -> PathBuf {
 mod tests {
     use std::time::Duration;
 
-    use squall_explore::isolated::{ChildFailure, ChildOutcome};
+    use squall_testbed::child::{ChildFailure, ChildOutcome};
 
     use super::super::protocol::send;
     use super::*;
@@ -181,7 +181,9 @@ mod tests {
         close(journal);
         let mut journal = open(directory.path(), 1);
         for number in [2, 7, 1 << 100] {
-            let (_, output) = journal.take(number).unwrap().outcome.value().unwrap_err();
+            let ChildOutcome::Failed(_, output) = journal.take(number).unwrap().outcome else {
+                panic!("it has no value")
+            };
             assert_eq!(output, format!("run {number}"));
         }
     }

@@ -30,10 +30,6 @@ impl RunLedger {
         Self { jobs, runs: BTreeMap::new(), unassigned: BTreeSet::new(), workers: BTreeMap::new() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.runs.is_empty()
-    }
-
     /// Returns true if the ledger is empty or has fewer runs than the workers can execute.
     pub(super) fn has_capacity(&self) -> bool {
         self.runs.len() < (self.workers.len() * self.jobs).max(1)
@@ -123,7 +119,7 @@ mod tests {
         assert!(ledger.end_run("b", 0));
         assert!(!ledger.end_run("b", 0), "a duplicate");
         assert_eq!(assign_all(&mut ledger), "b2");
-        assert!(ledger.end_run("b", 2) && ledger.is_empty());
+        assert!(ledger.end_run("b", 2) && ledger.runs.is_empty());
     }
 
     #[test]
@@ -138,7 +134,7 @@ mod tests {
         }
         ledger.add_worker("a");
         assert_eq!(assign_all(&mut ledger), "a1");
-        assert!(ledger.end_run("a", 1) && ledger.is_empty());
+        assert!(ledger.end_run("a", 1) && ledger.runs.is_empty());
     }
 
     #[test]
@@ -149,7 +145,7 @@ mod tests {
         ledger.cancel_from(1);
         assert!(ledger.has_capacity() && !ledger.end_run("b", 1));
         assert_eq!(assign_all(&mut ledger), "");
-        assert!(ledger.end_run("a", 0) && ledger.is_empty());
+        assert!(ledger.end_run("a", 0) && ledger.runs.is_empty());
     }
 
     #[test]

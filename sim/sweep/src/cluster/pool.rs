@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use squall_explore::isolated::{ChildOutcome, PoolEvent};
+use squall_testbed::child::{ChildOutcome, PoolEvent};
 use squall_testbed::fingerprint::Fingerprint;
 
 use super::ClusterOptions;
@@ -19,7 +19,7 @@ use super::journal::Journal;
 use super::ledger::{LOSSES_MAX, RunLedger};
 use super::protocol::{EndedRun, Request, Response};
 use super::status::{JobStatus, ProblemKind};
-use crate::{ChildRunResult, RunEvent, RunPool, SweepRun};
+use crate::{Backend, ChildRunResult, SweepRun};
 
 /// Maximum interval between checks of the kubectl processes.
 const TICK: Duration = Duration::from_millis(100);
@@ -45,7 +45,7 @@ pub struct ClusterPool {
     pub(super) journal: Journal,
     archive: File,
     ledger: RunLedger,
-    /// The results that [`RunPool::wait`] has not returned yet.
+    /// The results that [`Backend::wait`] has not returned yet.
     ended: VecDeque<EndedRun>,
     expected: Expected,
     /// The fingerprints of the first worker that became ready.
@@ -98,7 +98,7 @@ impl ClusterPool {
     /// Blocks until a worker is ready, and returns its fingerprints, or `None` after an interrupt.
     pub(super) fn wait_for_worker(
         &mut self,
-        interrupt: BorrowedFd<'_>,
+        interrupt: Option<BorrowedFd<'_>>,
     ) -> Result<Option<Vec<Fingerprint>>, String> {
         while self.fingerprints.is_none() {
             if self.step(TICK, interrupt)? {
@@ -109,7 +109,11 @@ impl ClusterPool {
     }
 
     /// Runs one iteration of the event loop. Returns true if `interrupt` is readable.
-    fn step(&mut self, timeout: Duration, interrupt: BorrowedFd<'_>) -> Result<bool, String> {
+    fn step(
+        &mut self,
+        timeout: Duration,
+        interrupt: Option<BorrowedFd<'_>>,
+    ) -> Result<bool, String> {
         while let Some((pod, number, SweepRun { scenario, seed })) = self.ledger.assign() {
             if let Some(connection) = self.connection(&pod) {
                 connection.send(&Request::Start { number, scenario, seed });
@@ -143,11 +147,11 @@ impl ClusterPool {
     fn poll_outputs(
         &self,
         timeout: Duration,
-        interrupt: BorrowedFd<'_>,
+        interrupt: Option<BorrowedFd<'_>>,
     ) -> Result<Option<Vec<String>>, String> {
         let outputs = self.connections().filter_map(|(pod, it)| Some((Some(pod), it.output()?)));
         let (pods, mut fds): (Vec<_>, Vec<_>) = outputs
-            .chain([(None, interrupt)])
+            .chain(interrupt.map(|fd| (None, fd)))
             .map(|(pod, fd)| (pod, PollFd::from_borrowed_fd(fd, PollFlags::IN)))
             .unzip();
         match poll(&mut fds, Timespec::try_from(timeout).ok().as_ref()) {
@@ -284,8 +288,8 @@ impl ClusterPool {
     }
 }
 
-impl RunPool for ClusterPool {
-    fn has_capacity(&self) -> bool {
+impl Backend<SweepRun, ChildRunResult> for &mut ClusterPool {
+    fn reserve(&mut self) -> bool {
         self.ended.is_empty() && self.ledger.has_capacity()
     }
 
@@ -297,23 +301,25 @@ impl RunPool for ClusterPool {
         Ok(())
     }
 
-    fn wait(&mut self, until: Instant, interrupt: BorrowedFd<'_>) -> Result<RunEvent, String> {
-        while !self.ended.is_empty() || !self.ledger.is_empty() {
-            let timeout = if self.ended.is_empty() { TICK } else { Duration::ZERO };
-            if self.step(timeout, interrupt)? {
-                return Ok(PoolEvent::Interrupt);
-            }
-            if let Some(EndedRun { number, wall, outcome }) = self.ended.pop_front() {
-                return Ok(PoolEvent::Ended((number, wall), outcome.map(|result| *result)));
-            }
-            if Instant::now() >= until {
-                return Ok(PoolEvent::Timeout);
-            }
+    fn wait(
+        &mut self,
+        timeout: Duration,
+        interrupt: Option<BorrowedFd<'_>>,
+    ) -> Result<PoolEvent<ChildRunResult>, String> {
+        let timeout = if self.ended.is_empty() { timeout.min(TICK) } else { Duration::ZERO };
+        if self.step(timeout, interrupt)? {
+            return Ok(PoolEvent::Interrupt);
         }
-        Ok(PoolEvent::Empty)
+        Ok(self.ended.pop_front().map_or(
+            PoolEvent::Timeout,
+            |EndedRun { number, wall, outcome }| {
+                PoolEvent::Ended(number, outcome.map(|result| *result), wall)
+            },
+        ))
     }
 
-    fn cancel_from(&mut self, number: u128) {
+    /// Also cancels all later runs, as every search that uses a cluster does.
+    fn cancel(&mut self, number: u128) {
         self.ledger.cancel_from(number);
         self.ended.retain(|ended| ended.number < number);
         for connection in self.pods.values_mut().filter_map(|pod| pod.connection.as_mut()) {

@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_explore::isolated::ChildOutcome;
+use squall_testbed::child::ChildOutcome;
 use squall_testbed::fingerprint::Fingerprint;
 
 use crate::ChildRunResult;

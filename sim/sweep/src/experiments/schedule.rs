@@ -115,10 +115,6 @@ impl Schedule {
         self.queue.pop_front()
     }
 
-    pub(super) fn is_reproducing(&self) -> bool {
-        self.findings.is_some()
-    }
-
     pub(super) fn record_to_trace(&self, job: &Job) -> Option<&RunRecord> {
         let Job::Trace(index, _) = job else { return None };
         Some(&self.findings.as_ref()?[*index].run.record)

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_explore::isolated::ChildOutcome;
 use squall_record::sweep::SweepOutcome;
 use squall_record::{FailedCheck, Signature, Verdict};
+use squall_testbed::child::ChildOutcome;
 
 use super::Finding;
 use super::gaps::find_gaps;

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
-use squall_explore::isolated::ChildOutcome;
 use squall_record::sweep::SweepVerdict;
 use squall_report::table::{TableRow, TableRun, add_metrics, count_requests};
 use squall_sweep::{ChildRunResult, SweepScenario};
 use squall_testbed::Testbed;
+use squall_testbed::child::ChildOutcome;
 
-use crate::exit::CommandExit;
-use crate::parallel;
+use crate::context::Context;
+use crate::exit::{CommandExit, stopped};
 use crate::sweep::args::SweepArgs;
 
 #[derive(Serialize, Deserialize)]
@@ -33,6 +33,7 @@ fn simulate(testbed: &Testbed, seed: u64, client: Option<&str>) -> Measured {
 
 pub(super) fn run_all(
     args: &SweepArgs,
+    context: &Context,
     scenarios: &[SweepScenario],
 ) -> Result<Vec<TableRow>, CommandExit> {
     let (mut rows, mut work) = (Vec::new(), Vec::new());
@@ -52,16 +53,15 @@ pub(super) fn run_all(
     }
     let client = args.client.as_deref();
     let run_one = |&(index, seed): &(usize, u64)| simulate(&scenarios[index].testbed, seed, client);
-    let ended =
-        parallel::run_all(&work, parallel::jobs(args.jobs), args.limits(), run_one, |_| false)?;
+    let ended = context.executor()?.map(&work, run_one).map_err(stopped)?;
     for ((index, seed), ended) in work.into_iter().zip(ended) {
-        rows[index].runs.push(run(&scenarios[index].testbed, seed, ended));
+        rows[index].runs.push(run(&scenarios[index], seed, ended));
     }
     Ok(rows)
 }
 
-fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun {
-    let scenario = &testbed.base().scenario;
+fn run(source: &SweepScenario, seed: u64, ended: ChildOutcome<Measured>) -> TableRun {
+    let scenario = &source.testbed.base().scenario;
     // If the scenario sets a seed, `expected` applies only to that seed.
     let is_declared = scenario.seed.is_none_or(|declared| declared == seed);
     let mut metrics = BTreeMap::new();
@@ -69,7 +69,7 @@ fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun 
         metrics = measured.counts;
         measured.result
     });
-    let outcome = squall_sweep::outcome(&scenario.name, "", seed, &ended, Duration::ZERO);
+    let outcome = source.outcome(seed, &ended, Duration::ZERO);
     let (fails, contradiction, summary) = match ended {
         ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
             add_metrics(&mut metrics, &summary);
@@ -80,7 +80,7 @@ fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun 
         }
         _ => (
             Vec::new(),
-            Some(format!("simulator error: {}", parallel::error_message(&outcome))),
+            outcome.findings.first().map(|it| format!("simulator error: {}", it.text)),
             None,
         ),
     };

@@ -38,10 +38,7 @@ pub(crate) fn update(path: &Path, args: &SweepArgs, context: &Context) -> Comman
     let mut exit = CommandExit::Passed;
     let mut changed = text.clone();
     // Replace from the end, so that earlier offsets stay valid.
-    for mut marked in found.into_iter().rev() {
-        marked.args.jobs = args.jobs;
-        marked.args.run_timeout = args.run_timeout;
-        marked.args.memory_limit = args.memory_limit;
+    for marked in found.into_iter().rev() {
         let overrides = marked.args.selection.files.iter().map(Path::new);
         for input in marked.args.paths.iter().map(Path::new).chain(overrides) {
             context.programs.permissions.source_for_file(path).check(input).map_err(|error| {

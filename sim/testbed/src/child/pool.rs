@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::marker::PhantomData;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -16,173 +16,170 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_host::Mutex;
 
-use super::{ChildFailure, ChildLimits, ChildOutcome, ForkError, sys};
+use super::deadlock::Detector;
+use super::{
+    ChildFailure, ChildOutcome, ChildSettings, ForkError, Progress, Reporter, progress, sys,
+};
 
 /// Number of output bytes retained per child. The tail is retained, because it holds the failure
 /// reason.
 const OUTPUT_BYTES_MAX: usize = 4096;
 
-/// Held in tests from creating a child's pipes until the parent has closed their write ends.
-/// Otherwise a child forked by another test would inherit them, and the parent would never read
-/// EOF.
+/// Held from creating a child's pipes until the parent has closed their write ends. Otherwise a
+/// child forked by another thread would inherit them, and the parent would never read EOF.
 static FORKING: Mutex<()> = Mutex::new(()); // process-wide: holds no data
 
 /// Exit status of a child that cannot return its result.
 const EXIT_NO_RESULT: i32 = 102;
 
+/// How long deadlocked children are replaced. After that, the deadlock is attributed to the child's
+/// code, and the engine's watchdog reports which host blocks.
+const RETRY_MAX: Duration = Duration::from_secs(20);
+
 /// The message that `std::alloc::handle_alloc_error` prints before it aborts.
 const NO_MEMORY: &str = "memory allocation of ";
 
+/// An event of a [`ChildPool`]. A number identifies the child.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PoolEvent<K, T> {
-    /// The child with this key has exited.
-    Ended(K, ChildOutcome<T>),
-    /// The deadline passed to `wait` was reached.
+pub enum PoolEvent<T> {
+    /// The child has exited after this real time.
+    Ended(u128, ChildOutcome<T>, Duration),
+    Progress(u128, Progress),
     Timeout,
     /// The interrupt file descriptor is readable.
     Interrupt,
-    Empty,
 }
 
-/// Running child processes, each identified by a key. Dropping the pool kills them.
-#[derive(Debug)]
-pub struct ChildPool<K, T> {
-    limits: ChildLimits,
-    /// Whether this is a test process, which has other threads and captures output itself.
-    is_in_test: bool,
-    children: Vec<Child<K>>,
-    value: PhantomData<T>,
+/// Child processes that each turn a job into a result. Dropping the pool kills them.
+pub struct ChildPool<'a, J, T> {
+    settings: ChildSettings,
+    work: Work<'a, J, T>,
+    children: Vec<Child<J>>,
 }
 
-#[derive(Debug)]
-struct Child<K> {
-    key: K,
+type Work<'a, J, T> = Box<dyn Fn(&J, Reporter) -> T + 'a>;
+
+struct Child<J> {
+    number: u128,
+    job: J,
     pid: Pid,
-    deadline: Instant,
+    /// The start of the first attempt.
+    started: Instant,
+    /// Set if the parent had other threads.
+    detector: Option<Detector>,
     /// The pipe that carries the result. Only the child holds the write end, so EOF means that the
     /// child has exited.
     value: PipeReader,
     output: PipeReader,
 }
 
-impl<K, T> ChildPool<K, T> {
-    pub fn new(limits: ChildLimits) -> Self {
-        Self { limits, is_in_test: false, children: Vec::new(), value: PhantomData }
+impl<'a, J, T: Serialize + DeserializeOwned> ChildPool<'a, J, T> {
+    pub fn new(settings: ChildSettings, work: impl Fn(&J, Reporter) -> T + 'a) -> Self {
+        Self { settings, work: Box::new(work), children: Vec::new() }
     }
 
-    /// A pool for a [`super::TestPool`].
-    pub(super) fn in_test(limits: ChildLimits) -> Self {
-        let mut pool = Self::new(limits);
-        pool.is_in_test = true;
-        pool
-    }
-
-    pub fn len(&self) -> usize {
+    /// Returns the number of children whose end has not been reported.
+    pub fn count(&self) -> usize {
         self.children.len()
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.children.is_empty()
-    }
-}
-
-impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
-    /// Starts a child process that runs `work`.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`ForkError`] if the child cannot be started.
-    pub fn start(&mut self, key: K, work: impl FnOnce() -> T) -> Result<(), ForkError> {
-        self.spawn(key, work).map(drop)
+    /// Starts a child process.
+    pub fn start(&mut self, number: u128, job: J) -> Result<(), ForkError> {
+        self.spawn(number, job, Instant::now())
     }
 
-    /// Like [`Self::start`], and returns the child's pid.
-    pub(super) fn spawn(&mut self, key: K, work: impl FnOnce() -> T) -> Result<Pid, ForkError> {
+    /// Blocks until a child exits or sends a message, `interrupt` becomes readable, or `timeout` has
+    /// elapsed.
+    pub fn wait(
+        &mut self,
+        timeout: Duration,
+        interrupt: Option<BorrowedFd<'_>>,
+    ) -> Result<PoolEvent<T>, ForkError> {
+        let start = Instant::now();
+        let mut is_interrupted = false;
+
+        loop {
+            if let Some(event) = self.take_event()? {
+                return Ok(event);
+            } else if is_interrupted {
+                return Ok(PoolEvent::Interrupt);
+            } else if start.elapsed() >= timeout {
+                return Ok(PoolEvent::Timeout);
+            }
+            is_interrupted = self.poll(timeout.min(super::deadlock::INTERVAL), interrupt)?;
+        }
+    }
+
+    /// Kills the children whose numbers fail the predicate. They produce no further events.
+    pub fn retain(&mut self, is_wanted: impl Fn(u128) -> bool) {
+        let unwanted = self.children.extract_if(.., |child| !is_wanted(child.number));
+        unwanted.for_each(|child| kill_and_reap(child.pid));
+    }
+
+    fn spawn(&mut self, number: u128, job: J, started: Instant) -> Result<(), ForkError> {
         // The child would inherit unflushed output and write it again.
         io::stdout().flush().map_err(system("write"))?;
-        let _guard =
-            if self.is_in_test { Some(FORKING.lock()) } else { check_threads().map(|()| None)? };
+        let has_threads = std::fs::read_dir("/proc/self/task").is_ok_and(|all| all.count() > 1);
+        let guard = has_threads.then(|| FORKING.lock());
         let (value, value_writer) = pipe()?;
         let (output, output_writer) = pipe()?;
-        let deadline = Instant::now() + self.limits.real_time;
-        let output_fd = (!self.is_in_test).then_some(output_writer.as_fd());
-        // The child inherits the memory of all other tests, which must not count against its limit.
-        let inherited = || self.is_in_test.then(data_bytes).flatten().unwrap_or(0);
-        let memory_bytes = || self.limits.memory_bytes.saturating_add(inherited());
+        let value_writer = Arc::new(File::from(value_writer));
+
+        let output_fd = self.settings.captures_output.then_some(output_writer.as_fd());
+        // The memory of other threads must not count against the child's limit.
+        let inherited = || has_threads.then(data_bytes).flatten().unwrap_or(0);
+        let memory_bytes = || self.settings.memory_bytes.saturating_add(inherited());
         let pid = sys::fork(output_fd, memory_bytes, || {
-            let value = work();
-            let mut out = io::BufWriter::new(File::from(value_writer));
-            let sent = serde_json::to_writer(&mut out, &value)
-                .map_err(io::Error::from)
-                .and_then(|()| out.flush());
-            // Keep the pipe open until exit, because the parent treats EOF as the child's exit.
-            std::mem::forget(out);
-            let Err(error) = sent else { return 0 };
+            let value = (self.work)(&job, Reporter(value_writer.clone()));
+            let mut out = io::BufWriter::new(&*value_writer);
+            let sent = serde_json::to_writer(&mut out, &value).map_err(io::Error::from);
+            let Err(error) = sent.and_then(|()| out.flush()) else { return 0 };
             eprintln!("cannot send the result to the parent: {error}");
             EXIT_NO_RESULT
         });
+        drop((value_writer, output_writer, guard));
+
         let pid = pid.map_err(system("fork"))?;
         self.children.push(Child {
-            key,
+            number,
+            job,
             pid,
-            deadline,
+            started,
+            detector: has_threads.then(|| Detector::new(pid)),
             value: PipeReader::new(value, usize::MAX),
             output: PipeReader::new(output, OUTPUT_BYTES_MAX),
         });
-        Ok(pid)
+        Ok(())
     }
 
-    /// Blocks until a child exits, `interrupt` becomes readable, or `until` is reached.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`ForkError`] if polling, reading or reaping fails.
-    pub fn wait(
-        &mut self,
-        until: Option<Instant>,
-        interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<PoolEvent<K, T>, ForkError> {
-        while !self.children.is_empty() {
-            let now = Instant::now();
-            if let Some(late) = self.children.iter().position(|child| child.deadline <= now) {
-                let child = self.children.remove(late);
-                return self.kill(child);
+    /// Returns an event that has already occurred, and replaces a deadlocked child.
+    fn take_event(&mut self) -> Result<Option<PoolEvent<T>>, ForkError> {
+        for (index, child) in self.children.iter_mut().enumerate() {
+            let elapsed = child.started.elapsed();
+            if let Some(progress) = progress::take(&mut child.value.buffer) {
+                return Ok(Some(PoolEvent::Progress(child.number, progress)));
             }
-            if until.is_some_and(|until| until <= now) {
-                return Ok(PoolEvent::Timeout);
-            }
-            let deadlines = self.children.iter().map(|child| child.deadline);
-            let next = deadlines.chain(until).min().unwrap_or(now);
-            let (ended, is_interrupted) = self.poll(next - now, interrupt)?;
-            if let Some(index) = ended {
+
+            if child.value.has_ended || elapsed >= self.settings.real_time {
                 let child = self.children.remove(index);
-                return self.collect_exited(child);
+                return Ok(Some(PoolEvent::Ended(child.number, self.collect(child)?, elapsed)));
             }
-            if is_interrupted {
-                return Ok(PoolEvent::Interrupt);
+
+            if elapsed < RETRY_MAX && child.detector.as_mut().is_some_and(Detector::is_deadlocked) {
+                let Child { number, job, pid, started, .. } = self.children.remove(index);
+                kill_and_reap(pid);
+                return self.spawn(number, job, started).map(|()| None);
             }
         }
-        Ok(PoolEvent::Empty)
+        Ok(None)
     }
 
-    /// Kills the children whose keys fail the predicate. They produce no further events.
-    pub fn retain(&mut self, is_wanted: impl Fn(&K) -> bool) {
-        self.children.retain(|child| {
-            let is_wanted = is_wanted(&child.key);
-            if !is_wanted {
-                kill_and_reap(child.pid);
-            }
-            is_wanted
-        });
-    }
-
-    /// Reads the children's output. Returns the index of the first child that exited, and whether
-    /// `interrupt` is readable.
+    /// Reads the children's output. Returns true if `interrupt` is readable.
     fn poll(
         &mut self,
         timeout: Duration,
         interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<(Option<usize>, bool), ForkError> {
+    ) -> Result<bool, ForkError> {
         let mut fds: Vec<PollFd<'_>> = Vec::with_capacity(2 * self.children.len() + 1);
         for child in &self.children {
             fds.push(child.value.poll_fd());
@@ -202,48 +199,40 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
             }
             if ready[2 * index] {
                 child.value.read().map_err(system("read from a child"))?;
-                if child.value.has_ended {
-                    return Ok((Some(index), false));
-                }
             }
         }
-        Ok((None, ready.get(2 * self.children.len()) == Some(&true)))
+        Ok(ready.get(2 * self.children.len()) == Some(&true))
     }
 
-    /// Kills a child that has exceeded its time limit.
-    fn kill(&self, child: Child<K>) -> Result<PoolEvent<K, T>, ForkError> {
-        kill_and_reap(child.pid);
-        let mut message = child.output;
-        message.read().map_err(system("read from a child"))?;
-        let why = ChildFailure::Hung(self.limits.real_time);
-        Ok(PoolEvent::Ended(child.key, ChildOutcome::Failed(why, message.text())))
-    }
-
-    /// Reaps an exited child and returns its outcome.
-    fn collect_exited(&self, mut child: Child<K>) -> Result<PoolEvent<K, T>, ForkError> {
+    /// Reaps a child and returns its outcome. Kills it first, unless it has exited.
+    fn collect(&self, mut child: Child<J>) -> Result<ChildOutcome<T>, ForkError> {
+        if !child.value.has_ended {
+            let _ = kill_process(child.pid, Signal::KILL);
+        }
         let status = reap(child.pid).map_err(system("wait for a child"))?;
         child.output.read().map_err(system("read from a child"))?;
         let mut message = child.output.text();
         let bytes: Vec<u8> = child.value.buffer.into();
         let failure = match (status.exit_status(), status.terminating_signal()) {
+            _ if !child.value.has_ended => ChildFailure::Hung(self.settings.real_time),
             (Some(0), _) => match serde_json::from_slice(&bytes) {
-                Ok(value) => return Ok(PoolEvent::Ended(child.key, ChildOutcome::Value(value))),
+                Ok(value) => return Ok(ChildOutcome::Value(value)),
                 Err(error) => {
                     message += &format!("cannot parse the child's result: {error}");
                     ChildFailure::Exited(EXIT_NO_RESULT)
                 }
             },
             (_, Some(libc::SIGABRT)) if message.contains(NO_MEMORY) => {
-                ChildFailure::Memory(self.limits.memory_bytes)
+                ChildFailure::Memory(self.settings.memory_bytes)
             }
             (_, Some(signal)) => ChildFailure::Aborted(signal),
             (status, None) => ChildFailure::Exited(status.unwrap_or(EXIT_NO_RESULT)),
         };
-        Ok(PoolEvent::Ended(child.key, ChildOutcome::Failed(failure, message)))
+        Ok(ChildOutcome::Failed(failure, message))
     }
 }
 
-impl<K, T> Drop for ChildPool<K, T> {
+impl<J, T> Drop for ChildPool<'_, J, T> {
     fn drop(&mut self) {
         for child in &self.children {
             kill_and_reap(child.pid);
@@ -328,27 +317,6 @@ fn pipe() -> Result<(OwnedFd, OwnedFd), ForkError> {
     make().map_err(|errno| system("create a pipe")(errno.into()))
 }
 
-/// How long to wait for an exited thread to disappear from `/proc/self/task`.
-const THREAD_EXIT_TIMEOUT: Duration = Duration::from_millis(200);
-
-/// Returns an error if the process has more than one thread.
-fn check_threads() -> Result<(), ForkError> {
-    let started = Instant::now();
-    loop {
-        let tasks = std::fs::read_dir("/proc/self/task").map_err(system("read /proc/self/task"))?;
-        match tasks.count() {
-            1 => return Ok(()),
-            count if started.elapsed() >= THREAD_EXIT_TIMEOUT => {
-                return Err(ForkError::Threads { count });
-            }
-            _ => {
-                let millisecond = Timespec { tv_sec: 0, tv_nsec: 1_000_000 };
-                let _ = poll(&mut [], Some(&millisecond));
-            }
-        }
-    }
-}
-
 fn system(what: &'static str) -> impl FnOnce(io::Error) -> ForkError {
-    move |source| ForkError::System { what, source }
+    move |cause| ForkError { what, cause }
 }

@@ -1,26 +1,36 @@
 //! Detects from `/proc` that every thread of a child process is blocked on a futex.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use rustix::process::Pid;
+
+/// Minimum time between two samples.
+pub(super) const INTERVAL: Duration = Duration::from_millis(50);
 
 /// Detects a deadlocked process by comparing consecutive samples of its threads' syscalls.
 pub(super) struct Detector {
     pid: Pid,
     previous: Option<Vec<String>>,
+    sampled: Instant,
 }
 
 impl Detector {
     pub(super) fn new(pid: Pid) -> Self {
-        Self { pid, previous: None }
+        Self { pid, previous: None, sampled: Instant::now() }
     }
 
-    /// Returns true if all threads are in the same `futex` calls as at the previous call, and at
+    /// Returns true if all threads are in the same `futex` calls as in the previous sample, and at
     /// least one has no timeout. The engine's watchdog always has one.
     ///
     /// One sample is not enough, because the threads are not read atomically. Returns false if
     /// `/proc` does not expose the process's syscalls.
     pub(super) fn is_deadlocked(&mut self) -> bool {
+        if self.sampled.elapsed() < INTERVAL {
+            return false;
+        }
+        self.sampled = Instant::now();
+
         let current =
             futex_calls(self.pid).filter(|calls| calls.iter().any(|call| !has_timeout(call)));
         let previous = std::mem::replace(&mut self.previous, current);

@@ -1,5 +1,5 @@
-//! Tests how the parent observes each kind of child exit. Does not use libtest, whose threads would
-//! prevent forking.
+//! Tests how the parent observes each kind of child exit. Does not use libtest, because the
+//! tests count the children of the main thread.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -9,17 +9,17 @@ use std::time::{Duration, Instant};
 use rustix::process::{Signal, getpid, kill_process};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use squall_explore::isolated::{
-    ChildFailure, ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent,
+use squall_testbed::child::{
+    self, ChildFailure, ChildOutcome, ChildPool, ChildSettings, ForkError, PoolEvent, Progress,
 };
 
 /// Limits far above what any terminating job in these tests needs.
-const LONG: ChildLimits =
-    ChildLimits { real_time: Duration::from_secs(300), memory_bytes: 256 << 20 };
+const LONG: ChildSettings = ChildSettings { memory_bytes: 256 << 20, ..ChildSettings::DEFAULT };
 
 fn main() {
     // The last test starts a thread, so it must stay last.
-    let tests: [(&str, fn()); 15] = [
+    let tests: [(&str, fn()); 16] = [
+        ("progress_precedes_result", progress_precedes_result),
         ("child_returns_result", child_returns_result),
         ("child_returns_large_result", child_returns_large_result),
         ("child_does_not_modify_parent", child_does_not_modify_parent),
@@ -34,7 +34,7 @@ fn main() {
         ("pool_reports_each_exit", pool_reports_each_exit),
         ("children_die_with_their_pool", children_die_with_their_pool),
         ("children_die_with_their_parent", children_die_with_their_parent),
-        ("multithreaded_parent_is_rejected", multithreaded_parent_is_rejected),
+        ("deadlocked_child_is_forked_again", deadlocked_child_is_forked_again),
     ];
     // The subset of libtest's command line that nextest and name filters need.
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -54,13 +54,13 @@ fn main() {
 
 /// Runs `work` in a pool of its own and waits for it.
 fn run<T: Serialize + DeserializeOwned>(
-    limits: &ChildLimits,
-    work: impl FnOnce() -> T,
+    limits: &ChildSettings,
+    work: impl Fn() -> T,
 ) -> Result<ChildOutcome<T>, ForkError> {
-    let mut pool = ChildPool::new(*limits);
-    pool.start((), work)?;
+    let mut pool = ChildPool::new(*limits, |(): &(), _| work());
+    pool.start(0, ())?;
     loop {
-        if let PoolEvent::Ended((), ended) = pool.wait(None, None)? {
+        if let PoolEvent::Ended(_, ended, _) = pool.wait(LONG.real_time, None)? {
             return Ok(ended);
         }
     }
@@ -86,13 +86,13 @@ fn child_returns_large_result() {
 }
 
 fn child_does_not_modify_parent() {
-    let mut count = 1;
+    let count = std::cell::Cell::new(1);
     let ended = run(&LONG, || {
-        count += 1;
-        count
+        count.set(2);
+        count.get()
     });
     assert_eq!(ended.unwrap(), ChildOutcome::Value(2));
-    assert_eq!(count, 1);
+    assert_eq!(count.get(), 1);
 }
 
 fn work_may_start_threads() {
@@ -168,7 +168,7 @@ fn external_sigkill_is_reported() {
 }
 
 fn time_limit_is_enforced() {
-    let limits = ChildLimits { real_time: Duration::from_millis(200), ..LONG };
+    let limits = ChildSettings { real_time: Duration::from_millis(200), ..LONG };
     let ended = run(&limits, || -> u8 {
         eprintln!("round and round");
         loop {
@@ -186,36 +186,43 @@ fn time_limit_is_enforced() {
     assert!(matches!(ended.unwrap(), ChildOutcome::Failed(ChildFailure::Hung(_), _)));
 }
 
+fn progress_precedes_result() {
+    let sent = Vec::from_iter((0..3).map(|it| Progress::Activity(it, "a\n".repeat(50_000))));
+    let mut received = Vec::new();
+    let work = |reporter: child::Reporter| {
+        sent.iter().for_each(|it| reporter.send(it));
+        "!\n".to_owned()
+    };
+    assert_eq!(child::run(LONG, work, |it| received.extend(it)), Ok("!\n".to_owned()));
+    assert!(received == sent);
+}
+
 fn pool_reports_each_exit() {
-    let mut pool = ChildPool::new(LONG);
-    for key in 0..4_u8 {
-        pool.start(key, || {
-            assert_ne!(key, 2, "not this one");
-            key * 10
-        })
-        .unwrap();
-    }
+    let mut pool = ChildPool::new(LONG, |job: &u8, _| {
+        assert_ne!(*job, 2, "not this one");
+        if *job == 9 { forever() } else { job * 10 }
+    });
+    (0..4).for_each(|job| pool.start(job.into(), job).unwrap());
     let mut ends = BTreeMap::new();
-    while !pool.is_empty() {
-        let PoolEvent::Ended(key, ended) = pool.wait(None, None).unwrap() else {
+    while pool.count() > 0 {
+        let PoolEvent::Ended(number, ended, _) = pool.wait(LONG.real_time, None).unwrap() else {
             panic!("there are children")
         };
-        assert!(ends.insert(key, ended).is_none());
+        assert!(ends.insert(number, ended).is_none());
     }
     assert_eq!(ends.len(), 4);
     assert_eq!(ends[&3], ChildOutcome::Value(30));
     assert!(matches!(ends[&2], ChildOutcome::Failed(ChildFailure::Exited(101), _)));
-    assert_eq!(pool.wait(None, None).unwrap(), PoolEvent::Empty);
     // Neither a wait timeout nor an interrupt kills a child.
-    pool.start(9, forever).unwrap();
-    assert_eq!(pool.wait(Some(Instant::now()), None).unwrap(), PoolEvent::Timeout);
+    pool.start(9, 9).unwrap();
+    assert_eq!(pool.wait(Duration::ZERO, None).unwrap(), PoolEvent::Timeout);
     let (out, into) = rustix::pipe::pipe().unwrap();
     rustix::io::write(&into, b"!").unwrap();
     use std::os::fd::AsFd;
-    assert_eq!(pool.wait(None, Some(out.as_fd())).unwrap(), PoolEvent::Interrupt);
-    assert_eq!(pool.len(), 1);
-    pool.retain(|key| *key != 9);
-    assert!(pool.is_empty() && children_of(&own_pid()).is_empty());
+    assert_eq!(pool.wait(LONG.real_time, Some(out.as_fd())).unwrap(), PoolEvent::Interrupt);
+    assert_eq!(pool.count(), 1);
+    pool.retain(|number| number != 9);
+    assert!(pool.count() == 0 && children_of(&own_pid()).is_empty());
 }
 
 fn forever() -> u8 {
@@ -235,9 +242,9 @@ fn own_pid() -> String {
 }
 
 fn children_die_with_their_pool() {
-    let mut pool = ChildPool::new(LONG);
-    pool.start(1, forever).unwrap();
-    pool.start(2, forever).unwrap();
+    let mut pool = ChildPool::new(LONG, |(): &(), _| forever());
+    pool.start(1, ()).unwrap();
+    pool.start(2, ()).unwrap();
     assert_eq!(children_of(&own_pid()).len(), 2);
     drop(pool);
     assert_eq!(children_of(&own_pid()), [""; 0], "children are killed and reaped");
@@ -247,13 +254,12 @@ fn children_die_with_their_parent() {
     // A child starts two children of its own and exits without killing them.
     let ChildOutcome::Value(orphans) = run(&LONG, || {
         let (started, start) = rustix::pipe::pipe().unwrap();
-        let mut pool = ChildPool::new(LONG);
-        for key in 0..2 {
-            pool.start(key, || {
-                rustix::io::write(&start, b"!").unwrap();
-                forever()
-            })
-            .unwrap();
+        let mut pool = ChildPool::new(LONG, |(): &(), _| {
+            rustix::io::write(&start, b"!").unwrap();
+            forever()
+        });
+        for number in 0..2 {
+            pool.start(number, ()).unwrap();
             // Wait until the grandchild runs, so that it has passed the startup check for a dead
             // parent.
             rustix::io::read(&started, &mut [0_u8]).unwrap();
@@ -277,11 +283,21 @@ fn children_die_with_their_parent() {
     }
 }
 
-fn multithreaded_parent_is_rejected() {
-    let (sender, receiver) = std::sync::mpsc::channel::<()>();
-    let other = std::thread::spawn(move || receiver.recv());
-    let error = run(&LONG, || ()).unwrap_err();
-    assert!(matches!(error, ForkError::Threads { count: 2 }), "{error}");
-    drop(sender);
-    assert!(other.join().unwrap().is_err());
+/// Another thread holds a lock until a child has started, which inherits it in the locked state.
+fn deadlocked_child_is_forked_again() {
+    let (lock, barrier) = (squall_host::Mutex::new(7), std::sync::Barrier::new(2));
+    let (started, start) = rustix::pipe::pipe().unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let _guard = lock.lock();
+            barrier.wait();
+            rustix::io::read(&started, &mut [0_u8]).unwrap();
+        });
+        barrier.wait();
+        let ended = run(&LONG, || {
+            rustix::io::write(&start, b"!").unwrap();
+            *lock.lock()
+        });
+        assert_eq!(ended.unwrap(), ChildOutcome::Value(7));
+    });
 }
