@@ -55,10 +55,11 @@ def read_run(text):
         for it in phase["expectations"]:
             checks.append((it["passed"], f"{it['what']} in {phase['name']}", f"expected {it['expected']}, got {it['actual']}", None))
     checks += [(None, "unsupported behaviour", what, None) for what in summary.get("unsupported", [])]
-    checks += [(False, it["name"], it["reason"], None) for it in summary.get("experiments", []) if it["verdict"] == "failed"]
-    if summary.get("experiments"):
-        for path in pathlib.Path(scenario).parent.glob("squall/findings/*.yaml"):
-            copy_finding(path)
+    result = record.get("experiment_set", summary)
+    checks += [(False, it["name"], it["reason"], None) for it in result.get("experiments", []) if it["verdict"] == "failed"]
+    for finding in result.get("findings", []):
+        if finding["file"]:
+            copy_finding(finding["file"])
     for passed, title, message, location in checks:
         if not passed:
             yield passed is False and summary["verdict"] == "failed", title, message, scenario, location

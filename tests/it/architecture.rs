@@ -291,6 +291,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         (
             "squall-sweep",
             &[
+                "squall-check",
                 "squall-container",
                 "squall-explore",
                 "squall-host",

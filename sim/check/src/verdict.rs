@@ -77,7 +77,7 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
             CheckResult::Passed => decision.checks.extend(rules.lists_passes.then(|| passed(row))),
             CheckResult::Failed(all) => {
                 let named = all.into_iter().map(|it| Invariant { name: row.name.to_owned(), ..it });
-                decision.checks.extend(named);
+                decision.checks.extend(named.filter(|it| !summary.is_accepted(it)));
             }
             CheckResult::NoAnswer(why) => decision.checks.push(row.check.no_answer(why)),
             CheckResult::Needs(control) => needed = needed.or(Some(control)),

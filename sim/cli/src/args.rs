@@ -43,6 +43,7 @@ Examples:
   squall run scenarios/postgres-compose/steady.yaml
   squall run .                                       test a project with its default scenario
   squall run . --experiment 'kill db'                run one of its experiments
+  squall run . --keep-going                          continue after a failed experiment
   squall init                                        save the default scenario for editing
   squall run . --request 'curl -d a=1 localhost/x'   find lost writes from an example request
   squall run FILE --verbose                          print the details of each phase
@@ -158,21 +159,22 @@ impl CliCommand {
     pub(crate) fn pull_mode(&self) -> PullMode {
         match self {
             _ if !self.may_build() => PullMode::Disabled,
-            Self::Run(args)
-                if args.run.expected.is_some()
-                    || args.expect_trace.is_some()
-                    || args.parent.is_some() =>
-            {
-                PullMode::MissingOnly
-            }
-            Self::Why(WhyArgs { run, .. })
-            | Self::Inspect(InspectArgs { run, .. })
-            | Self::Shrink(ShrinkArgs { run, .. })
-                if run.expected.is_some() =>
-            {
+            _ if self.expected().is_some() => PullMode::MissingOnly,
+            Self::Run(args) if args.expect_trace.is_some() || args.parent.is_some() => {
                 PullMode::MissingOnly
             }
             _ => PullMode::Enabled,
+        }
+    }
+
+    /// Returns the recorded result, if the command repeats the run of a record.
+    pub(crate) fn expected(&self) -> Option<&ExpectedRun> {
+        match self {
+            Self::Run(RunArgs { run, .. })
+            | Self::Why(WhyArgs { run, .. })
+            | Self::Inspect(InspectArgs { run, .. })
+            | Self::Shrink(ShrinkArgs { run, .. }) => run.expected.as_ref(),
+            _ => None,
         }
     }
 
@@ -300,6 +302,9 @@ pub(crate) struct RunArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub(crate) format: Format,
+    /// Run all experiments, instead of stopping at the first failure
+    #[arg(long)]
+    pub(crate) keep_going: bool,
     /// Repeat the run in a second process and report the first event that differs
     #[arg(long)]
     pub(crate) check_determinism: bool,
@@ -343,6 +348,9 @@ pub(crate) struct ShrinkArgs {
     /// The output file [default: NAME-shrunk.yaml next to the scenario]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
+    /// Overwrite an existing scenario
+    #[arg(long)]
+    pub(crate) force: bool,
     /// Maximum number of candidate scenarios to run
     #[arg(long, value_name = "RUNS", default_value_t = SHRINK_RUNS)]
     pub(crate) max_runs: u64,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use squall_host::Diagnostics;
-use squall_record::{Invocation, Replay, Selection, option_words};
+use squall_record::{Invocation, Selection, option_words};
 use squall_scenario::ProgramRegistry;
 use squall_scenario::file::relocate;
 use squall_sweep::{Executor, Stop};
@@ -27,6 +27,8 @@ pub(crate) struct Context {
     pub(crate) invocation: Invocation,
     pub(crate) frontend: Arc<dyn Frontend>,
     pub(crate) jobs: Option<NonZeroUsize>,
+    /// True if the command repeats a recorded failure, which may have been accepted since.
+    pub(crate) replays_failure: bool,
 }
 
 impl Context {
@@ -45,13 +47,20 @@ impl Context {
         })
     }
 
+    /// Returns true if the deadline has been reached, which makes discovery and the baseline fail.
+    pub(crate) fn is_past_deadline(&self) -> bool {
+        self.frontend.deadline().is_some_and(|end| Instant::now() >= end)
+    }
+
     pub(crate) fn project(
         &self,
         file: &Path,
         selection: &Selection,
     ) -> Result<Project, Diagnostics> {
         reject_as_scenario(file)?;
-        Project::read(file, selection, &self.programs, self.frontend.clone())
+        let project = Project::read(file, selection, &self.programs, self.frontend.clone())?;
+        let variant = selection.variant.as_deref();
+        Ok(if self.replays_failure { project } else { project.with_findings(file, variant) })
     }
 
     pub(crate) fn simulated(
@@ -78,11 +87,6 @@ impl Context {
 
     /// Returns the command that runs the file `to`, whose scenario is from the file `from`.
     pub(crate) fn saved_scenario_command(&self, from: &Path, to: &Path) -> String {
-        self.saved_scenario_replay(from, to).command("run")
-    }
-
-    /// Like [`Self::saved_scenario_command`], for any subcommand.
-    pub(crate) fn saved_scenario_replay(&self, from: &Path, to: &Path) -> Replay {
         let mut replay = self.invocation.replay(to, &Selection::default(), None);
         if let Some(root) = relocate::required_permission(from, to) {
             replay
@@ -90,15 +94,13 @@ impl Context {
                 .grants
                 .extend(option_words("--allow-path", &root.display().to_string()));
         }
-        replay
+        replay.command("run")
     }
 
     /// Returns a function that prints why `file` cannot be opened.
     pub(crate) fn reject(&self, file: &Path) -> impl Fn(OpenError) -> CommandExit + Copy {
         move |error| match error {
-            _ if self.frontend.deadline().is_some_and(|end| Instant::now() >= end) => {
-                stopped(Stop::Time)
-            }
+            _ if self.is_past_deadline() => stopped(Stop::Time),
             OpenError::Invalid(errors) => reject_project(file, &self.programs)(errors),
             OpenError::Simulator(error) => simulator_error(error),
             OpenError::NoWorkingRequest(_) => inconclusive(format_args!("inconclusive: {error}")),

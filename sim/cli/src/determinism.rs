@@ -1,82 +1,112 @@
 //! `--check-determinism`: runs the same seed in a second process and compares the event traces. Any
 //! difference is a simulator error.
 
-use std::cell::LazyCell;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::os::fd::AsRawFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use squall_record::{Replay, RunRecord, Summary};
+use squall_record::{Replay, RunRecord, Summary, as_operand};
+use squall_sweep::Executor;
 
-use crate::args::{RunArgs, child_options};
-use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
+use crate::args::child_options;
+use crate::exit::{CommandExit, print_stderr, simulator_error, stopped};
 use crate::files;
 
-/// Runs the scenario twice and compares the traces: once in this process by calling `run_once` with
-/// a trace path, and once in a second process. Before it writes files, which that process could see,
-/// `run_once` must call its second argument to wait for it.
-pub(crate) fn run(
-    args: &RunArgs,
-    replay: &Replay,
-    run_once: impl FnOnce(PathBuf, &mut dyn FnMut()) -> Result<RunRecord, CommandExit>,
-) -> CommandResult {
-    // Unnamed files are removed even if this process is killed.
-    let first_file = tempfile::tempfile().map_err(simulator_error)?;
-    let second_file = tempfile::tempfile().map_err(simulator_error)?;
-    let path = |file: &File| PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
-    let (first_trace, second_trace) = (path(&first_file), path(&second_file));
-    // Run both concurrently.
-    let child = start(args, replay, &second_file).map_err(simulator_error)?;
-    let output = LazyCell::new(|| child.wait_with_output().map_err(|error| error.to_string()));
-    let first = run_once(first_trace.clone(), &mut || _ = LazyCell::force(&output));
-    let output = LazyCell::force(&output).clone();
-    if let Some(file) = &args.trace {
-        files::write(file, |out| io::copy(&mut &first_file, out).map(drop))?;
-    }
-    let (first, output) = (first?.summary, output.map_err(simulator_error)?);
-    let Ok(mut second) = serde_json::from_slice::<Summary>(&output.stdout) else {
-        print_stderr(format_args!(
-            "error: the second process has no result ({}): {}",
-            output.status,
-            String::from_utf8_lossy(&output.stderr)
-        ));
-        return Err(CommandExit::SimulatorError);
-    };
-    let open = |path: &PathBuf| File::open(path).map(BufReader::new).map_err(simulator_error);
-    let difference = first_difference(open(&first_trace)?, open(&second_trace)?);
-    if let Some(difference) = difference.map_err(simulator_error)? {
-        print_stderr(difference);
-        return Err(CommandExit::SimulatorError);
-    }
-    let (events, trace) = (first.events, &first.trace_hash);
-    // Only the measurements of real time may differ.
-    second.wall_ms = first.wall_ms;
-    second.computation_notes.clone_from(&first.computation_notes);
-    if first != second {
-        print_stderr(format_args!(
-            "error: the same {events} events, but not the same result (traces {trace} and {})",
-            second.trace_hash
-        ));
-        return Err(CommandExit::SimulatorError);
-    }
-    print_stderr(format_args!("deterministic: {events} events, trace {trace}"));
-    Ok(first.verdict.into())
+/// A run in a new process, which has other addresses than a forked one.
+pub(crate) struct SecondRun {
+    child: Child,
+    /// The traces of both runs. Unnamed files are removed even if this process is killed.
+    traces: [File; 2],
 }
 
-fn start(args: &RunArgs, replay: &Replay, trace: &File) -> io::Result<Child> {
-    Command::new(std::env::current_exe()?)
-        .arg("run")
-        .arg(&args.run.file.path)
-        .args(child_options(&replay.invocation, &replay.selection, replay.seed))
-        .args(["--parent", &std::process::id().to_string()])
-        // The child gets the trace file as its stdin, which it does not otherwise use.
-        .args(["--format", "json", "--trace", "/proc/self/fd/0"])
-        .stdin(trace.try_clone()?)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
+impl SecondRun {
+    pub(crate) fn start(replay: &Replay) -> io::Result<Self> {
+        let traces = [tempfile::tempfile()?, tempfile::tempfile()?];
+        let child = Command::new(std::env::current_exe()?)
+            .arg("run")
+            .arg(as_operand(replay.file.clone().into()))
+            .args(child_options(&replay.invocation, &replay.selection, replay.seed))
+            .args(["--parent", &std::process::id().to_string()])
+            // The child gets the trace file as its stdin, which it does not otherwise use.
+            .args(["--format", "json", "--trace", "/proc/self/fd/0"])
+            .stdin(traces[1].try_clone()?)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        Ok(Self { child, traces })
+    }
+
+    /// Returns the path to which the first run must write its trace.
+    pub(crate) fn first_trace(&self) -> PathBuf {
+        path(&self.traces[0])
+    }
+
+    /// Waits for the run, and compares it with the `first`, whose trace is then copied to `trace`.
+    pub(crate) fn compare(self, first: &Summary, trace: Option<&Path>) -> Result<(), CommandExit> {
+        let second = wait(self.child);
+        if let Some(file) = trace {
+            files::write(file, |out| io::copy(&mut &self.traces[0], out).map(drop))?;
+        }
+        let mut second = second.map_err(simulator_error)?;
+
+        let open = |file| File::open(path(file)).map(BufReader::new).map_err(simulator_error);
+        let difference = first_difference(open(&self.traces[0])?, open(&self.traces[1])?);
+        if let Some(difference) = difference.map_err(simulator_error)? {
+            print_stderr(difference);
+            return Err(CommandExit::SimulatorError);
+        }
+
+        // Only the measurements of real time may differ.
+        let (events, trace) = (first.events, &first.trace_hash);
+        second.wall_ms = first.wall_ms;
+        second.computation_notes.clone_from(&first.computation_notes);
+        if *first != second {
+            return Err(simulator_error(format!(
+                "the same {events} events, but not the same result (traces {trace} and {})",
+                second.trace_hash
+            )));
+        }
+        print_stderr(format_args!("deterministic: {events} events, trace {trace}"));
+        Ok(())
+    }
+}
+
+/// Repeats the runs of a set of experiments, and compares their trace hashes.
+pub(crate) fn check_all(runs: &[&RunRecord], executor: &Executor) -> Result<(), CommandExit> {
+    let runs = runs.iter().filter_map(|it| Some((it.origin.replay.as_ref()?, &it.summary)));
+    let runs = Vec::from_iter(runs);
+    let repeated = executor.map(&runs, |(replay, _)| {
+        wait(SecondRun::start(replay).map_err(|error| error.to_string())?.child)
+    });
+
+    for ((replay, first), second) in runs.iter().zip(repeated.map_err(stopped)?) {
+        let second = second.value().flatten().map_err(simulator_error)?.trace_hash;
+        if first.trace_hash != second {
+            return Err(simulator_error(format!(
+                "two runs of the same experiments have the traces {} and {second}\n  help: find the \
+                 first difference with `{} --check-determinism`",
+                first.trace_hash,
+                replay.command("run")
+            )));
+        }
+    }
+    let events: u64 = runs.iter().map(|(_, summary)| summary.events).sum();
+    print_stderr(format_args!("deterministic: {events} events in {} runs", runs.len()));
+    Ok(())
+}
+
+fn wait(child: Child) -> Result<Summary, String> {
+    let output = child.wait_with_output().map_err(|error| error.to_string())?;
+    serde_json::from_slice(&output.stdout).map_err(|_| {
+        let message = String::from_utf8_lossy(&output.stderr);
+        format!("the second process has no result ({}): {message}", output.status)
+    })
+}
+
+fn path(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }
 
 /// Describes the first line at which two traces differ.

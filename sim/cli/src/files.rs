@@ -59,12 +59,22 @@ pub(crate) fn write(
         File::create(&path).and_then(fill)
     } else {
         temp_file_in(directory(&path)).and_then(|out| {
+            path.metadata()
+                .map_or(Ok(()), |old| out.as_file().set_permissions(old.permissions()))?;
             fill(out.as_file().try_clone()?)?;
             out.persist(&path)?;
             Ok(())
         })
     };
     result.map_err(|error| write_error(file, error))
+}
+
+/// Prints that a scenario would be replaced.
+pub(crate) fn already_exists(file: &Path) -> CommandExit {
+    bad_input(format_args!(
+        "{} already exists\n  help: pass `--force` to overwrite it, or `--output FILE`",
+        file.display()
+    ))
 }
 
 fn write_error(file: &Path, why: impl Display) -> CommandExit {

@@ -81,10 +81,7 @@ pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
         )));
     }
     if let Some(path) = output.filter(exists).filter(|_| !args.force) {
-        return Err(bad_input(format_args!(
-            "{} already exists\n  help: pass `--force` to overwrite it, or `--output FILE`",
-            path.display()
-        )));
+        return Err(files::already_exists(path));
     }
     let target = output.unwrap_or(&default_output);
     let (text, exit) = if selects_run {

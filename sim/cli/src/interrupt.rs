@@ -7,11 +7,15 @@ use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::{flag, low_level};
 use squall_platform_common::is_hangup_ignored;
+use squall_sweep::Stop;
+
+use crate::exit::stopped;
 
 /// Whether the signals have their default effect. Handlers are never unregistered, so those of an
 /// earlier [`InterruptSignal`] must not terminate the process while a later one exists.
@@ -38,20 +42,27 @@ impl InterruptSignal {
         Ok(this)
     }
 
-    /// Blocks until a signal arrives or [`Self::release`] is called. After a signal, calls `finish`
-    /// and terminates the process with that signal. A second signal terminates it immediately.
-    pub(crate) fn wait(&self, finish: impl FnOnce()) {
-        // An error means that the socket was shut down.
-        drop((&self.socket).read_exact(&mut [0]));
+    /// Blocks until a signal arrives, `deadline` is reached or [`Self::release`] is called. In the first two
+    /// cases, calls `finish` and ends the process: with the signal, or as inconclusive. A
+    /// second signal terminates the process immediately.
+    fn wait(&self, deadline: Option<Instant>, finish: impl FnOnce()) {
+        let timeout = deadline.map(|end| end.saturating_duration_since(Instant::now()));
+        drop(self.socket.set_read_timeout(timeout.map(|it| it.max(Duration::from_millis(1)))));
+        // Another error means that the socket was shut down.
+        let result = (&self.socket).read_exact(&mut [0]);
         IS_RELEASED.store(true, Ordering::SeqCst);
+
         if let signal @ 1.. = self.received.load(Ordering::SeqCst) {
             finish();
             drop(low_level::emulate_default_handler(signal as i32));
+        } else if result.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
+            finish();
+            low_level::exit(stopped(Stop::Time) as i32);
         }
     }
 
     /// Restores the default effect of the signals.
-    pub(crate) fn release(&self) {
+    fn release(&self) {
         IS_RELEASED.store(true, Ordering::SeqCst);
         // This fails only if the socket is already shut down.
         drop(self.socket.shutdown(std::net::Shutdown::Read));
@@ -70,7 +81,7 @@ impl AsFd for InterruptSignal {
     }
 }
 
-/// While it exists, a termination signal calls a function on a separate thread, and then ends the
+/// While it exists, a termination signal or the deadline calls a function on a separate thread, and then ends the
 /// process. A simulation cannot be cancelled, and the kernel removes its guests and their files.
 pub(crate) struct OnSignal {
     signal: Arc<InterruptSignal>,
@@ -78,10 +89,13 @@ pub(crate) struct OnSignal {
 }
 
 impl OnSignal {
-    pub(crate) fn new(finish: impl FnOnce() + Send + 'static) -> io::Result<Self> {
+    pub(crate) fn new(
+        deadline: Option<Instant>,
+        finish: impl FnOnce() + Send + 'static,
+    ) -> io::Result<Self> {
         let signal = Arc::new(InterruptSignal::new()?);
         let waiting = signal.clone();
-        let thread = thread::Builder::new().spawn(move || waiting.wait(finish))?;
+        let thread = thread::Builder::new().spawn(move || waiting.wait(deadline, finish))?;
         Ok(Self { signal, thread: Some(thread) })
     }
 }

@@ -76,6 +76,7 @@ mod why;
 use std::ffi::OsString;
 
 use squall_host::launch::ProgramLoader;
+use squall_record::Verdict;
 use squall_scenario::{ImageLookup, ProgramRegistry, file};
 use squall_testbed::images;
 use squall_view::ProjectView;
@@ -178,9 +179,17 @@ impl Cli {
         if let CliCommand::Run(RunArgs { parent: Some(pid), .. }) = args.command {
             interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }
+        let expected = args.command.expected();
+        let replays_failure = expected.is_some_and(|it| it.verdict == Verdict::Failed);
+        self.programs.project_name = expected.and_then(|it| it.project_name());
         self.programs.view = Some(ProjectView::default());
-        let context =
-            &Context { programs: self.programs, invocation, frontend, jobs: execution.jobs };
+        let context = &Context {
+            programs: self.programs,
+            invocation,
+            frontend,
+            jobs: execution.jobs,
+            replays_failure,
+        };
         let result = match args.command {
             CliCommand::Run(args) => run::run(&args, context),
             CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),

@@ -22,13 +22,13 @@ pub(crate) struct ExecutionArgs {
     /// Number of parallel runs, which does not affect the result [default: the number of cores]
     #[arg(long, help_heading = "Execution", value_name = "N")]
     pub(crate) jobs: Option<NonZeroUsize>,
-    /// End the whole command within this real time, such as 90s or 10m, with the results so far
+    /// End the whole command within this real time, such as 90s or 10m
     #[arg(long, help_heading = "Execution", value_name = "LIMIT", value_parser = limit)]
     pub(crate) max_time: Option<Duration>,
-    /// Real time after which one of several runs is killed and counts as hung [default: 30m]
+    /// Real time after which a run in a child process is killed and counts as hung [default: 30m]
     #[arg(long, help_heading = "Execution", value_name = "LIMIT", value_parser = limit)]
     pub(crate) run_timeout: Option<Duration>,
-    /// Memory limit for each of several runs, in MiB [default: 8192]
+    /// Memory limit of a run in a child process, in MiB [default: 8192]
     #[arg(long, help_heading = "Execution", value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
     pub(crate) memory_limit: Option<u64>,
 }

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use squall_record::{BuildInfo, Replay, RunRecord};
+use squall_record::{BuildInfo, PlatformKind, Replay, RunRecord};
 use squall_report::page;
 use squall_runner::{RunError, RunOptions};
+use squall_scenario::ScenarioPlan;
 use squall_testbed::PlannedRun;
+use squall_testbed::fingerprint::Fingerprint;
 
-use crate::exit::print_stderr;
-
-/// Runs a plan for an HTML report, adding the container implementations, the replay command,
-/// headers and bodies, and traces of the notable requests and of lost and duplicated values.
+/// Runs a plan for an HTML report, with headers and bodies, and with traces of the notable requests and of
+/// lost and duplicated values.
 pub(crate) fn simulate_with_traces(
     run: &PlannedRun,
     replay: Option<Replay>,
@@ -19,21 +19,20 @@ pub(crate) fn simulate_with_traces(
         RunOptions { records_exchanges: true, records_guest_requests: true, ..run.options() };
     let mut record = run.simulate_with(&options, Arc::new(()), None)?;
     record.origin.replay = replay;
-    record.origin.containers =
-        squall_platform_simulated::with_versions(&run.plan.outline.containers);
-    record.origin.build = Some(build_info());
-    record.request_traces = run.trace_requests(&record, page::notable(&record))?;
-    add_value_traces(run, &mut record);
-    Ok(record)
+    add_build(&mut record, &run.plan, &Fingerprint::new());
+
+    let requests = page::notable(&record);
+    run.add_traces(&mut record, requests).map(|()| record)
 }
 
-/// Adds the traces of lost and duplicated values. If the replay fails, the verdict is still valid,
-/// so this only prints a warning.
-pub(crate) fn add_value_traces(run: &PlannedRun, record: &mut RunRecord) {
-    match run.trace_values(record) {
-        Ok(traces) => record.value_traces = traces,
-        Err(error) => print_stderr(format_args!("warning: cannot trace the values: {error}")),
+/// Adds the versions of Squall and of the containers, and the fingerprint.
+pub(crate) fn add_build(record: &mut RunRecord, plan: &ScenarioPlan, fingerprint: &Fingerprint) {
+    if record.summary.platform == PlatformKind::Simulation {
+        record.origin.containers =
+            squall_platform_simulated::with_versions(&plan.outline.containers);
     }
+    record.origin.fingerprint.clone_from(fingerprint);
+    record.origin.build = Some(build_info());
 }
 
 /// Returns the Squall version and the current date.

@@ -9,7 +9,9 @@ mod recorded;
 use std::path::{Path, PathBuf};
 
 use squall_record::untrusted::one_line;
-use squall_record::{Invocation, PlatformKind, Replay, Selection, Summary, Verdict, as_operand};
+use squall_record::{
+    Invocation, PlatformKind, Replay, RunRecord, Selection, Summary, Verdict, as_operand,
+};
 use squall_scenario::ScenarioPlan;
 use squall_testbed::PlannedRun;
 use squall_testbed::fingerprint::{self, Fingerprint};
@@ -66,7 +68,7 @@ pub(crate) struct ReplayArgs {
 #[derive(Clone, Debug)]
 pub(crate) struct ExpectedRun {
     trace_hash: String,
-    verdict: Verdict,
+    pub(crate) verdict: Verdict,
     nondeterminism: Vec<String>,
     /// Empty if the record has none.
     fingerprint: Fingerprint,
@@ -163,14 +165,10 @@ pub(crate) fn compare_fingerprint(run: &SelectedRun, plan: &ScenarioPlan) -> Fin
 }
 
 /// Compares a run with the expected one, if there is one. Prints the result.
-pub(crate) fn check_run(
-    args: &RunArgs,
-    replay: &Replay,
-    summary: &Summary,
-    current: &Fingerprint,
-) -> Result<(), CommandExit> {
+pub(crate) fn check_run(args: &RunArgs, record: &RunRecord) -> Result<(), CommandExit> {
+    let RunRecord { summary, origin, .. } = record;
     let trace = &summary.trace_hash;
-    let Some(expected) = &args.run.expected else {
+    let Some((expected, replay)) = args.run.expected.as_ref().zip(origin.replay.as_ref()) else {
         let Some(prefix) = &args.expect_trace else { return Ok(()) };
         if trace.starts_with(prefix) {
             args.output.print_note(format_args!("reproduced: trace {trace}"));
@@ -182,7 +180,7 @@ pub(crate) fn check_run(
         ));
         return Err(CommandExit::NotReproduced);
     };
-    expected.check(replay, summary, current)
+    expected.check(replay, summary, &origin.fingerprint)
 }
 
 /// Compares a run with its record, if `selected` came from one. Prints the result.
@@ -243,6 +241,10 @@ impl ExpectedRun {
             ));
         }
         Err(CommandExit::NotReproduced)
+    }
+
+    pub(crate) fn project_name(&self) -> Option<String> {
+        self.fingerprint.get(fingerprint::PROJECT_NAME).cloned()
     }
 
     /// Prints a warning if `trace_hash` is not that of this run.

@@ -14,7 +14,7 @@
 
 pub(crate) mod args;
 mod cluster;
-pub(crate) mod findings;
+mod findings;
 mod merge;
 mod page;
 mod table;
@@ -25,11 +25,11 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use squall_record::Implementation;
 use squall_record::calls::{CallInventory, CallScope};
 use squall_record::sweep::{
     SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, SweepVerdict,
 };
+use squall_record::{Implementation, RunRecord};
 use squall_report::sweep::{SweepReport, write_calls, write_outcome};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ScenarioPlan, file};
@@ -56,9 +56,10 @@ pub(crate) use merge::merge;
 /// Maximum number of non-passing runs printed as they arrive. The summary counts all of them.
 const PRINTED_MAX: u64 = 20;
 
-/// The fraction of `--max-time` after which the seeds stop: in order to repeat the sampled runs, and with
-/// `--shrink` after a failure.
+/// The fraction of `--max-time` for the seeds. The rest is for the repeated runs.
 const SEEDS_SHARE: f64 = 0.9;
+
+/// The fraction of `--max-time` after which a failure ends the seeds of a sweep with `--shrink`.
 const SEEDS_SHARE_BEFORE_SHRINKING: f64 = 0.5;
 
 /// Runs `squall sweep`.
@@ -106,13 +107,18 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let cluster = cluster::options(args, &scenarios, context)
         .map(|options| ClusterSweep::prepare(options, &scenarios, &images));
     let cluster = cluster.transpose().map_err(on_cluster)?;
-    let calls = args.each_call.map(|scope| find_calls(&scenarios, scope)).transpose()?;
+    let calls = args.each_call.map(|scope| find_calls(&scenarios, scope)).transpose();
+    let calls = calls
+        .map_err(|exit| if context.is_past_deadline() { stopped(Stop::Time) } else { exit })?;
     let faults = calls.iter().flat_map(CallInventory::faults);
     let call_faults = Vec::from_iter(faults.map(|fault| scenarios[0].with_call_fault(fault)));
     let findings = SweepFindings::try_saved(args, &scenarios, &call_faults, context)?;
     if calls.is_some() {
         scenarios = call_faults;
-    } else if !scenarios.iter().any(SweepScenario::schedules_faults) {
+    } else {
+        scenarios = scenarios.into_iter().flat_map(SweepScenario::split_at_accepted).collect();
+    }
+    if !scenarios.iter().any(SweepScenario::schedules_faults) {
         let has_budget = scenarios.iter().any(|it| it.testbed.has_budget());
         print_stderr(format_args!(
             "note: this sweep schedules no faults, because no step is a fault; to generate some, {}pass `--explore`",
@@ -186,7 +192,8 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             Ok(testbed) => testbed,
             // An error without a file is in the options, and would recur for every scenario.
             Err(OpenError::Invalid(problems))
-                if problems.0.iter().any(|it| it.origin.is_some()) =>
+                if problems.0.iter().any(|it| it.origin.is_some())
+                    && !context.is_past_deadline() =>
             {
                 // The variants of a file usually have the same errors.
                 if !rejected.contains(&problems) {
@@ -392,7 +399,11 @@ impl<'a> SweepRunner<'a> {
         }
 
         pool.deadline = executor.deadline;
-        Ok((ended, repeat(pool, self.scenarios, self.sample.runs())?))
+        let replays = repeat(pool, self.scenarios, self.sample.runs())?;
+        if self.context.is_past_deadline() && replays.runs < self.sample.runs().len() as u64 {
+            print_stderr("note: `--max-time` ended the repeated runs that detect nondeterminism");
+        }
+        Ok((ended, replays))
     }
 
     /// Repeats one run of each scenario on the local machine, and warns if the result differs from
@@ -479,6 +490,8 @@ impl<'a> SweepRunner<'a> {
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
         };
         summary.findings = findings.statuses(self.args, &summary);
+        summary.findings.iter_mut().for_each(|finding| self.tally.count_if_known(finding));
+        let all = Vec::from_iter(scenarios.iter().chain(findings.scenarios()));
         let report = SweepReport { summary: &summary, invocation: &context.invocation };
         // A failed write of the results must not prevent the reports.
         let mut printed = ignore_broken_pipe(self.error.take().map_or(Ok(()), Err))
@@ -492,16 +505,19 @@ impl<'a> SweepRunner<'a> {
             }
             printed = printed.and(ignore_broken_pipe(report.write_results(out)));
         }
-        let mut written = self.write_reports(report, findings);
+        let repeated =
+            self.args.html.as_ref().map(|_| page::repeat(context, &all, report, &self.not_passed));
+        let repeated = repeated.unwrap_or_default();
+        let mut written = self.write_reports(report, &repeated);
         let mut updated = summary.clone();
         let is_written = printed.is_ok() && written.is_ok();
         if self.args.shrink && ended != SweepEnding::Interrupted && is_written {
-            updated.findings = findings.save(self.args, &summary, context);
+            updated.findings = findings.save((self.args, context), &all, &summary);
         }
         let report = SweepReport { summary: &updated, ..report };
         if updated.findings != summary.findings {
             printed = printed.and(ignore_broken_pipe(self.line(&report.json_line())));
-            written = self.write_reports(report, findings);
+            written = self.write_reports(report, &repeated);
         }
         if is_text {
             let out = &mut TextStdout::default();
@@ -516,13 +532,12 @@ impl<'a> SweepRunner<'a> {
     fn write_reports(
         &self,
         report: SweepReport<'_>,
-        findings: &SweepFindings,
+        repeated: &[(usize, RunRecord)],
     ) -> Result<(), CommandExit> {
         if let Some(path) = &self.args.junit {
             files::write(path, |out| report.write_junit(out))?;
         }
         let Some(path) = &self.args.html else { return Ok(()) };
-        let scenarios = Vec::from_iter(self.scenarios.iter().chain(findings.shifted_scenarios()));
-        page::write(path, self.args, self.context, &scenarios, report, &self.not_passed)
+        page::write(path, self.args, report, &self.not_passed, repeated)
     }
 }

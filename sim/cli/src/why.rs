@@ -14,6 +14,7 @@ use squall_report::activity;
 use squall_report::failure::FailureExplanation;
 use squall_report::request_trace::{self, failure_request, first_failed, slowest};
 use squall_runner::RunOptions;
+use squall_sweep::add_traces;
 use squall_view::output::OutputFormat;
 
 use crate::args::{FailureArg, SelectedRun};
@@ -22,7 +23,7 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, inconclusive, simulator_error,
 };
 use crate::options::{ExecutionArgs, Format};
-use crate::{files, origin, output, replay};
+use crate::{files, output, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
@@ -104,7 +105,7 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     replay::check_recorded(&args.run, &run, &context.invocation, &record.summary)?;
     let selected = args.failure.select(&Signature::all(&record.summary))?;
     if args.request.is_none() {
-        origin::add_value_traces(&run, &mut record);
+        add_traces(&context.executor()?, &run, &mut record, &[]);
     }
     let explained = selected.as_ref().filter(|_| args.request.is_none());
     let failure = explained.and_then(|it| FailureExplanation::new(&record, it));

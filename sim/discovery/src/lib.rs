@@ -75,6 +75,8 @@ pub struct Discovery {
     third_parties: BTreeMap<String, Vec<String>>,
     /// The highest latency of the selected requests.
     latency: Duration,
+    /// True if the programs load so much code that a start costs as much as several experiments.
+    pub has_expensive_start: bool,
     /// What limits the result.
     notes: Vec<String>,
     /// The responses and logs of requests that failed. The scenario does not contain them.

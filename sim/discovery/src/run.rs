@@ -19,7 +19,6 @@ use squall_runner::evidence::Evidence;
 use squall_runner::journal::Journal;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
 use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, PhaseLength, ScenarioPhase};
-use squall_scenario::timeline::Timeline;
 use squall_scenario::{Scenario, ScenarioPlan, WorkloadClient};
 use tokio::time::Instant;
 
@@ -193,8 +192,7 @@ fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
     (scenario.recovery, scenario.negative_control) = (None, Some(Vec::new()));
     scenario.system.startup_timeout =
         entry::declared_startup(plan).clamp(DEFAULT_STARTUP_TIMEOUT, STARTUP_TIMEOUT_MAX);
-    let timeline = Arc::new(Timeline::new(&scenario));
-    ScenarioPlan { timeline, scenario: Arc::new(scenario), ..plan.clone() }
+    plan.with_reduced_scenario(scenario)
 }
 
 fn setup_error(record: &RunRecord) -> Option<String> {

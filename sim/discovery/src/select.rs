@@ -15,6 +15,10 @@ use crate::probe::{ProbeResults, ProbedPath};
 use crate::run::describe_failures;
 use crate::{Discovery, SelectedRequest};
 
+/// A start is expensive from this sum of the startup times, which the simulation derives from the amount of
+/// code that each program loads.
+const EXPENSIVE_START_MS: u64 = 2_000;
+
 /// A request with a higher latency is selected only if no faster one works.
 const SLOW: Duration = Duration::from_secs(1);
 
@@ -67,6 +71,14 @@ pub(crate) fn select(
     let (note, of_read) = unresponsive_note(entries, &results.paths, evidence).unzip();
     let of_write = results.write_failure.iter().map(|request| evidence.of_request(request));
     Discovery {
+        has_expensive_start: evidence
+            .record
+            .summary
+            .startups
+            .values()
+            .map(|it| it.assumed_ms)
+            .sum::<u64>()
+            >= EXPENSIVE_START_MS,
         requests: requests.collect(),
         calls,
         datastores,

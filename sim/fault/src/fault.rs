@@ -57,16 +57,31 @@ pub enum Undo {
 }
 
 impl Fault {
-    /// Returns true if two faults differ at most in their parameters.
-    pub fn is_same_kind(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Process(_), Self::Process(_)) => self == other,
-            (Self::Host(this), Self::Host(other)) => this.kind() == other.kind(),
-            (Self::Link(this), Self::Link(other)) => {
-                this.iter().any(|this| other.iter().any(|other| this.kind() == other.kind()))
+    /// Returns a name that is equal for faults that differ at most in their strength.
+    pub fn kind_name(&self) -> String {
+        // The name of a variant, without its fields.
+        let variant = |value: &dyn fmt::Debug| {
+            let text = format!("{value:?}");
+            text.split(['(', ' ']).next().unwrap_or_default().to_lowercase()
+        };
+        let mut parts = match self {
+            Self::Process(ProcessAction::Signal(signal)) => vec![signal.to_string()],
+            Self::Process(action) => vec![variant(action)],
+            Self::Kubectl(verb) => vec![variant(verb)],
+            Self::Pod(fault) => vec![variant(self), variant(fault)],
+            Self::Link(faults) => faults.iter().map(|fault| variant(&fault.kind())).collect(),
+            Self::Host(fault) => {
+                let http = if let HostFault::Http(rules) = fault { &rules[..] } else { &[] };
+                let http = http.iter().map(|rule| variant(&rule.effect));
+                let disk = self.disk_rules().iter().map(|rule| variant(&rule.effect));
+                [variant(&fault.kind())].into_iter().chain(http).chain(disk).collect()
             }
-            _ => std::mem::discriminant(self) == std::mem::discriminant(other),
-        }
+            Self::Damage(damage) => vec![variant(damage)],
+            Self::Command(name) => vec![name.clone()],
+            _ => vec![variant(self)],
+        };
+        parts.dedup();
+        parts.join(" ")
     }
 
     /// Returns true if the fault discards the files of a container that are not in a persistent volume.

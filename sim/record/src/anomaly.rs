@@ -59,11 +59,16 @@ impl RunRecord {
     }
 }
 
+/// Describes the anomalies. `{:#}` omits their number.
 impl fmt::Display for Anomaly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         use AnomalyKind::*;
         let Self { kind, class, count, .. } = self;
-        let (s, were) = if *count == 1 { ("", "was") } else { ("s", "were") };
+        let (count, s, were) = match count {
+            _ if f.alternate() => ("some".to_owned(), "s", "were"),
+            1 => (count.to_string(), "", "was"),
+            _ => (count.to_string(), "s", "were"),
+        };
         match kind {
             Lost => write!(f, "{count} acknowledged write{s} {were} lost"),
             Duplicated => write!(f, "{count} write{s} {were} duplicated"),

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Signature, Summary, Verdict};
+use crate::sweep::TrackedFinding;
+use crate::{RunRecord, Scope, Signature, Summary, Verdict};
 
 /// An experiment is slow if a request takes this long, in microseconds.
 const SLOW_LATENCY_US: u64 = 5_000_000;
@@ -16,7 +17,10 @@ pub struct Experiment {
     /// `Passed` if the system recovered and its writes were read back. Otherwise the experiment ends
     /// the run, and has its verdict.
     pub verdict: Verdict,
-    /// Why it did not pass, or why its fault matched nothing.
+    /// True if it has passed only because its failure is accepted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_accepted: bool,
+    /// Why it did not pass, the accepted failure, or why its fault matched nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// The start, in microseconds since the start of the run.
@@ -29,10 +33,28 @@ pub struct Experiment {
     pub latency_max_us: u64,
 }
 
+/// The result of a scenario's experiments, which several runs have executed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ExperimentSet {
+    pub scenario: String,
+    pub seed: u64,
+    pub verdict: Verdict,
+    /// The experiments that ran, in order.
+    pub experiments: Vec<Experiment>,
+    pub not_run: Vec<String>,
+    /// The findings that occurred, and then the other saved ones.
+    pub findings: Vec<TrackedFinding>,
+    /// The union of the scopes of the runs.
+    pub scope: Scope,
+    /// The distinct [`Summary::verdict_notes`] of the runs.
+    pub verdict_notes: Vec<String>,
+    pub nondeterminism: Vec<String>,
+}
+
 impl Experiment {
     /// Returns true if it passed without testing anything, because its fault matched nothing.
     pub fn has_no_effect(&self) -> bool {
-        self.verdict == Verdict::Passed && self.reason.is_some()
+        self.verdict == Verdict::Passed && self.reason.is_some() && !self.is_accepted
     }
 
     pub fn recovers_slowly(&self) -> bool {
@@ -44,7 +66,43 @@ impl Experiment {
     }
 }
 
+/// What a report shows: the result of the set of experiments if there is one, and otherwise of the run.
+impl RunRecord {
+    pub fn verdict(&self) -> Verdict {
+        self.experiment_set.as_ref().map_or(self.summary.verdict, |set| set.verdict)
+    }
+
+    pub fn experiments(&self) -> &[Experiment] {
+        self.experiment_set.as_ref().map_or(&self.summary.experiments, |set| &set.experiments)
+    }
+
+    pub fn scope(&self) -> &Scope {
+        self.experiment_set.as_ref().map_or(&self.summary.scope, |set| &set.scope)
+    }
+
+    pub fn verdict_notes(&self) -> Vec<String> {
+        self.experiment_set
+            .as_ref()
+            .map_or(self.summary.verdict_notes(), |set| set.verdict_notes.clone())
+    }
+
+    pub fn nondeterminism(&self) -> &[String] {
+        self.experiment_set.as_ref().map_or(&self.summary.nondeterminism, |it| &it.nondeterminism)
+    }
+
+    /// Returns the scope and the notes on computations, which follow the verdict.
+    pub fn verdict_suffix(&self) -> String {
+        let notes = self.summary.computation_notes.iter();
+        notes.fold(self.scope().verdict_suffix(), |suffix, note| format!("{suffix}; {note}"))
+    }
+}
+
 impl Summary {
+    /// Returns the names of the experiments that ran.
+    pub fn experiment_names(&self) -> Vec<String> {
+        self.experiments.iter().map(|it| it.name.clone()).collect()
+    }
+
     /// Sets the verdict of the run, and of the experiment that ended it.
     pub fn set_verdict(&mut self, verdict: Verdict) {
         self.verdict = verdict;

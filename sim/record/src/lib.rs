@@ -44,6 +44,7 @@
 //! Times are virtual and relative to the start of the run. Out of scope: evaluating checks,
 //! formatting, and simulator types.
 
+mod accepted;
 pub mod activity;
 pub mod anomaly;
 mod branch;
@@ -88,6 +89,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+pub use accepted::AcceptedFailure;
 pub use activity::{ActivityExcerpt, ActivityTrigger, TargetActivity};
 pub use anomaly::{Anomaly, AnomalyKind};
 pub use branch::Branch;
@@ -96,7 +98,7 @@ pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
-pub use experiment::Experiment;
+pub use experiment::{Experiment, ExperimentSet};
 pub use failed_check::FailedCheck;
 pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
@@ -109,7 +111,7 @@ pub use preemption::Preemption;
 pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use rejected_syscall::{RejectedSyscall, RejectionKind};
-pub use replay::{Invocation, Replay, as_operand, shell_quote};
+pub use replay::{Invocation, Replay, TestReplay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::{RequestTrace, ValueTrace};
 pub use scope::{Access, Scope};
@@ -185,4 +187,7 @@ pub struct RunRecord {
     pub epoch_us: u64,
     #[serde(default)]
     pub origin: Origin,
+    /// The results of all experiments, if this run is one of several that executed them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub experiment_set: Option<ExperimentSet>,
 }

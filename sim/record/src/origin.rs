@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ContainerInfo, Replay};
+use crate::{ContainerInfo, Replay, TestReplay};
 
 /// Run metadata that a report shows before the results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +15,9 @@ pub struct Origin {
     /// The command line that replays the run, if the caller provided one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
+    /// The command that repeats the run, if it is that of a Rust test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<TestReplay>,
     /// The implementation of each container, in manifest order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerInfo>,

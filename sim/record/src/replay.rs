@@ -1,5 +1,6 @@
 //! The command lines that repeat a run.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -35,6 +36,40 @@ pub struct Replay {
     /// Options of `squall run` that `squall replay` does not accept, such as `--on`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub run_options: Vec<String>,
+}
+
+/// The command that repeats a Rust test. Its `Display` output is quoted for a POSIX shell.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestReplay {
+    pub package: Option<String>,
+    pub test: Option<String>,
+    /// The name of a real platform.
+    pub platform: Option<String>,
+    /// `None` selects all seeds.
+    pub seed: Option<u64>,
+    /// The first digits of the trace hash that the run must reproduce.
+    pub trace: Option<String>,
+}
+
+impl fmt::Display for TestReplay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let part = |before: &str, value: &Option<String>, after: &str| {
+            value
+                .as_ref()
+                .map(|it| format!("{before}{}{after}", shell_quote(it)))
+                .unwrap_or_default()
+        };
+        let parts = [
+            part("SQUALL_ON=", &self.platform, " "),
+            part("SQUALL_SEED=", &self.seed.map(|seed| seed.to_string()), " "),
+            part("SQUALL_TRACE=", &self.trace, " "),
+            "cargo test".to_owned(),
+            part(" --features squall/", &self.platform, ""),
+            part(" -p ", &self.package, ""),
+            part(" -- --exact ", &self.test, ""),
+        ];
+        f.write_str(&parts.concat())
+    }
 }
 
 impl Invocation {

@@ -92,7 +92,7 @@ impl Selection {
     /// Returns the selection of the sweep that a run or a trial of a finding belongs to.
     #[must_use]
     pub fn for_sweep(&self) -> Self {
-        Self { shift_steps: false, call_fault: None, ..self.clone() }
+        Self { shift_steps: false, call_fault: None, experiments: Vec::new(), ..self.clone() }
     }
 
     /// Returns the equivalent command-line arguments, without quoting.

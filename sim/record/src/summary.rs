@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::accepted::AcceptedFailure;
 use crate::anomaly::Anomaly;
 use crate::experiment::Experiment;
 use crate::operation::Dependency;
@@ -47,6 +48,9 @@ pub struct Summary {
     pub experiments: Vec<Experiment>,
     /// Results of the invariants, which cover the whole run.
     pub invariants: Vec<Invariant>,
+    /// The failed checks that saved findings accept. The other fields omit their results.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<AcceptedFailure>,
     /// Properties that this run did not satisfy or did not reach. They do not affect its verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmet: Vec<UnmetProperty>,
@@ -329,12 +333,6 @@ impl Summary {
     pub fn set_ignored(&mut self, ignored: Vec<IgnoredSetting>) {
         self.scope.unsimulated = ignored.iter().map(|one| one.key().to_owned()).collect();
         self.ignored = ignored;
-    }
-
-    /// Returns the end of the verdict line: the scope, and the computations that it does not cover.
-    pub fn verdict_suffix(&self) -> String {
-        let notes = self.computation_notes.iter();
-        notes.fold(self.scope.verdict_suffix(), |suffix, note| format!("{suffix}; {note}"))
     }
 }
 

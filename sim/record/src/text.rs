@@ -69,6 +69,7 @@ impl EditText for RunRecord {
             log,
             epoch_us: _,
             origin,
+            experiment_set,
         } = self;
         summary.edit_text(editor);
         requests.edit_text(editor);
@@ -88,6 +89,10 @@ impl EditText for RunRecord {
         log.lines.edit_text(editor);
         edit(editor, Message, &mut origin.description);
         origin.containers.edit_text(editor);
+        if let Some(set) = experiment_set {
+            set.experiments.edit_text(editor);
+            edit(editor, Message, set.verdict_notes.iter_mut().chain(&mut set.nondeterminism));
+        }
     }
 }
 
@@ -98,6 +103,7 @@ impl EditText for Summary {
             phases,
             experiments,
             invariants,
+            accepted,
             unmet,
             ignored,
             scope,
@@ -120,9 +126,13 @@ impl EditText for Summary {
         edit(editor, Identifier, [scenario]);
         verbose_notes.edit_text(editor);
         phases.edit_text(editor);
-        for experiment in experiments {
-            edit(editor, Identifier, [&mut experiment.name]);
-            edit(editor, Message, &mut experiment.reason);
+        experiments.edit_text(editor);
+        for failure in accepted {
+            edit(
+                editor,
+                Message,
+                [&mut failure.check.what, &mut failure.file, &mut failure.reason],
+            );
         }
         invariants.edit_text(editor);
         for property in unmet {
@@ -141,6 +151,13 @@ impl EditText for Summary {
             Message,
             [exits, notes, computation_notes, unsupported, nondeterminism].into_iter().flatten(),
         );
+    }
+}
+
+impl EditText for crate::Experiment {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit(editor, Identifier, [&mut self.name]);
+        edit(editor, Message, &mut self.reason);
     }
 }
 

@@ -12,6 +12,7 @@ pub(crate) fn label(experiment: &Experiment) -> (&'static str, Option<bool>) {
     match experiment.verdict {
         Verdict::Failed => ("FAIL", Some(false)),
         Verdict::Inconclusive => ("????", None),
+        Verdict::Passed if experiment.is_accepted => ("known", None),
         Verdict::Passed if experiment.has_no_effect() => ("skip", None),
         Verdict::Passed if experiment.recovers_slowly() || experiment.has_slow_request() => {
             ("slow", None)

@@ -7,7 +7,6 @@ use squall_record::{
 };
 
 use crate::evidence::{self, LINE_CHARS_MAX};
-use crate::explanation::Explanation;
 use crate::time::column;
 use crate::{activity, headline, leaders, request_trace, values};
 use squall_record::untrusted::one_line;
@@ -20,11 +19,6 @@ const FAULTS_MAX: usize = 5;
 
 /// Number of earlier faults for which the activity of their targets is shown.
 const ACTIVITY_FAULTS_MAX: usize = 3;
-
-/// Returns a key that is equal for failed runs that need only one explanation.
-pub fn cause(record: &RunRecord) -> String {
-    Explanation::first(record).key
-}
 
 /// A failed check and its possible causes.
 #[derive(Debug, Serialize)]

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 use squall_record::dump::StackDump;
-use squall_record::{BuildInfo, ContainerInfo, RunRecord, Summary, ValueTrace};
+use squall_record::{BuildInfo, ContainerInfo, ExperimentSet, RunRecord, Summary, ValueTrace};
 
 /// A run's summary, plus the context needed to interpret it.
 #[derive(Serialize)]
@@ -23,8 +23,17 @@ struct Result<'a> {
     build: &'a Option<BuildInfo>,
 }
 
+/// A set of experiments, with the details of one of its runs.
+#[derive(Serialize)]
+struct SetResult<'a> {
+    #[serde(flatten)]
+    set: &'a ExperimentSet,
+    run: Result<'a>,
+}
+
 /// Writes one JSON object and a newline. The keys are those of [`Summary`], plus `containers`,
-/// `value_traces`, `stacks`, `fingerprint`, `squall` and `date`.
+/// `value_traces`, `stacks`, `fingerprint`, `squall` and `date`. For a set of experiments, these are
+/// under `run`, after the keys of [`ExperimentSet`].
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let result = Result {
         summary: &record.summary,
@@ -34,7 +43,10 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         fingerprint: &record.origin.fingerprint,
         build: &record.origin.build,
     };
-    serde_json::to_writer_pretty(&mut *out, &result)?;
+    match &record.experiment_set {
+        Some(set) => serde_json::to_writer_pretty(&mut *out, &SetResult { set, run: result })?,
+        None => serde_json::to_writer_pretty(&mut *out, &result)?,
+    }
     writeln!(out)
 }
 

@@ -24,7 +24,7 @@ const PROPERTIES: &str = "properties";
 const EXPERIMENTS: &str = "experiments";
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let warning = replay::warning(&record.summary.nondeterminism);
+    let warning = replay::warning(record.nondeterminism());
     let warning = warning.map(|text| format!("\nwarning: {text}"));
     let command = replay::command(record).map(|command| format!("\nreplay: {command}"));
     let replay: String = warning.into_iter().chain(command).collect();
@@ -115,7 +115,7 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
     }));
     // Without this case, a run that checked nothing would look as if it had passed.
     if summary.unsupported.is_empty()
-        && summary.verdict != Verdict::Passed
+        && record.verdict() != Verdict::Passed
         && checks::all_checks(summary).all(|one| one.passed == Some(true))
     {
         let message = headline::detail(record).unwrap_or_default();
@@ -133,10 +133,10 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
         evidence: one.location.iter().map(|at| format!("declared in {}", printable(at))).collect(),
     });
     let properties = properties.into_iter().map(case).chain(unmet).collect();
-    let experiments = summary.experiments.iter().map(|one| JunitCase {
+    let experiments = record.experiments().iter().map(|one| JunitCase {
         name: &one.name,
         element: match one.verdict {
-            Verdict::Passed => one.has_no_effect().then_some("skipped"),
+            Verdict::Passed => (one.has_no_effect() || one.is_accepted).then_some("skipped"),
             Verdict::Failed => Some("failure"),
             Verdict::Inconclusive => Some("error"),
         },
@@ -146,8 +146,14 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
             format!("run it alone: {}", replay.command("run"))
         })),
     });
+    let not_run = record.experiment_set.iter().flat_map(|set| &set.not_run).map(|name| JunitCase {
+        name,
+        element: Some("skipped"),
+        message: "it did not run".to_owned(),
+        evidence: Vec::new(),
+    });
     let whole = [
-        (EXPERIMENTS, summary.virtual_ms, experiments.collect()),
+        (EXPERIMENTS, summary.virtual_ms, experiments.chain(not_run).collect()),
         (INVARIANTS, summary.virtual_ms, invariants),
         (PROPERTIES, summary.virtual_ms, properties),
     ];
@@ -166,10 +172,10 @@ fn properties(record: &RunRecord) -> String {
             containers::describe_with_assumptions(container),
         )
     });
-    let warning = replay::warning(&record.summary.nondeterminism);
+    let warning = replay::warning(record.nondeterminism());
     let warning = warning.map(|text| ("nondeterminism".to_owned(), text));
-    let suffix = headline::replaced_containers(record) + &record.summary.verdict_suffix();
-    let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.summary.verdict.as_str()));
+    let suffix = headline::replaced_containers(record) + &record.verdict_suffix();
+    let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.verdict().as_str()));
     properties_element(
         (!suffix.is_empty())
             .then_some(verdict)

@@ -20,22 +20,22 @@ const NAMES_MAX: usize = 10;
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let summary = &record.summary;
-    let mark = match summary.verdict {
+    let mark = match record.verdict() {
         Verdict::Passed => "✅",
         Verdict::Failed => "❌",
         Verdict::Inconclusive => "❔",
     };
-    let verdict = summary.verdict.as_str();
+    let verdict = record.verdict().as_str();
     write!(out, "{MARK}\n### {mark} {} {verdict}", Plain(&summary.scenario))?;
     write!(out, "{}", Plain(&headline::replaced_containers(record)))?;
     if let Some(detail) = headline::detail(record) {
         write!(out, ": {}", Plain(&detail))?;
     }
-    writeln!(out, "{}\n", Plain(&summary.verdict_suffix()))?;
+    writeln!(out, "{}\n", Plain(&record.verdict_suffix()))?;
     write_not_passed(out, record)?;
-    if !summary.experiments.is_empty() {
+    if !record.experiments().is_empty() {
         writeln!(out, "| result | experiment | effect |\n|---|---|---|")?;
-        for one in &summary.experiments {
+        for one in record.experiments() {
             let (label, detail) = (experiments::label(one).0, experiments::detail(one));
             writeln!(out, "| {label} | {} | {} |", Plain(&one.name), Plain(&detail))?;
         }
@@ -78,7 +78,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     if summary.faults_had_no_effect {
         writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
     }
-    for note in summary.exits.iter().chain(&summary.notes).chain(&summary.verbose_notes) {
+    for note in record.verdict_notes().iter().chain(&summary.notes).chain(&summary.verbose_notes) {
         let mut lines = note.lines();
         writeln!(out, "\nNote: {}.", Plain(lines.next().unwrap_or_default()))?;
         write_code_block(out, &Vec::from_iter(lines.map(str::to_owned)))?;
@@ -88,7 +88,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         writeln!(out, "\nIgnored settings: {ignored}. The real system may behave differently.")?;
     }
     write_containers(out, record)?;
-    if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
+    if let Some(warning) = crate::replay::warning(record.nondeterminism()) {
         writeln!(out, "\nWarning: {}.", Plain(&warning))?;
     }
     match crate::replay::command(record) {

@@ -63,7 +63,7 @@ pub fn notable(record: &RunRecord) -> Vec<usize> {
 }
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let title = format!("{}: {}", record.summary.scenario, record.summary.verdict.as_str());
+    let title = format!("{}: {}", record.summary.scenario, record.verdict().as_str());
     document(out, &title, |out| run(out, record, None, selection::POINTS_MAX))
 }
 
@@ -134,7 +134,7 @@ fn run(
     writeln!(out, "<main>\n<div class=\"content\">")?;
     charts(out)?;
     sections::write_sampling_note(out, &record.requests, data.points())?;
-    sections::write_experiments(out, &record.summary)?;
+    sections::write_experiments(out, record)?;
     sections::write_reasons(out, &record.summary)?;
     sections::collapsed(out, "Evidence", |out| violations::write(out, record, link_prefix))?;
     sections::collapsed(out, "Requests", |out| {
@@ -149,7 +149,7 @@ fn run(
     writeln!(out, "</div>\n<aside>")?;
     sections::write_run_info(out, record)?;
     sections::write_checks(out, &record.summary)?;
-    sections::write_notes(out, &record.summary)?;
+    sections::write_notes(out, record)?;
     sections::write_containers(out, record)?;
     sections::write_ignored(out, &record.summary)?;
     writeln!(out, "</aside>\n</main>")?;

@@ -94,7 +94,7 @@ impl SweepReport<'_> {
 }
 
 /// Returns the rate of runs.
-pub fn per_minute(runs: u64, elapsed: Duration) -> f64 {
+fn per_minute(runs: u64, elapsed: Duration) -> f64 {
     runs as f64 * 60.0 / elapsed.as_secs_f64().max(0.001)
 }
 

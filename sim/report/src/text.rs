@@ -138,14 +138,14 @@ impl<W: Write> TextReport<W> {
             phase::write_moved(out, &one.moved.from_earlier, &format!("\"{}\"", one.name))?;
         }
         summary::write_faults(out, record)?;
-        summary::write_experiments(out, summary)?;
+        summary::write_experiments(out, record)?;
         summary::write_activity(out, record)?;
         summary::write_checks(out, record)?;
         summary::write_stacks(out, record)?;
         summary::write_notes(out, summary)?;
         writeln!(out, "\n{}", verdict_line(record))?;
-        for exit in &summary.exits {
-            writeln!(out, "  {OPEN}{}{OPEN:#}", printable(exit))?;
+        for note in &record.verdict_notes() {
+            writeln!(out, "  {OPEN}{}{OPEN:#}", printable(note))?;
         }
         let untested = crate::checks::describe_untested(summary);
         if !untested.is_empty() {
@@ -175,7 +175,7 @@ impl<W: Write> TextReport<W> {
         if let Some(build) = &record.origin.build {
             self.dimmed_line(&format!("recorded: {}", containers::describe_build(build)))?;
         }
-        self.nondeterminism(&record.summary.nondeterminism)?;
+        self.nondeterminism(record.nondeterminism())?;
         match crate::replay::command(record) {
             Some(command) => self.note("replay", &command),
             None => self.out.flush(),
@@ -225,11 +225,11 @@ pub fn log(log: &Log) -> String {
 }
 
 fn verdict_line(record: &RunRecord) -> String {
-    let (verdict, scenario) = (record.summary.verdict, &record.summary.scenario);
+    let (verdict, scenario) = (record.verdict(), &record.summary.scenario);
     let (style, detail) =
         (verdict_style(verdict), headline::detail(record).map(|it| format!(": {it}")));
     let stubs = headline::replaced_containers(record);
-    let (detail, scope) = (detail.unwrap_or_default(), record.summary.verdict_suffix());
+    let (detail, scope) = (detail.unwrap_or_default(), record.verdict_suffix());
     format!("{style}{}{style:#}: {scenario}{stubs}{detail}{scope}", verdict.as_str())
 }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `scenario`, `description`, `seed`, `expected` | `raw` |
 //! | `allow_failure` | `allow_failure` |
-//! | `finding` | `finding` |
+//! | `finding`, `accepted` | `finding` |
 //! | `system` | [`system`] |
 //! | `variants` | `variant` |
 //! | `system.use` | [`program`] |
@@ -131,7 +131,7 @@ pub struct Scenario {
     pub expected_failures: Vec<Located<String>>,
     /// A known failure that a sweep tolerates in a fraction of its seeds.
     pub allow_failure: Option<KnownFailure>,
-    /// Set in a file that shrinking has written.
+    /// Set in the file of a finding.
     pub finding: Option<SavedFinding>,
     /// Whether the run can pass although a step matches nothing. Set for generated faults.
     pub allow_ineffective_faults: bool,

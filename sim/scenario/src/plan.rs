@@ -64,6 +64,8 @@ pub struct ProgramRegistry {
     pub permissions: ProjectPermissions,
     /// The view that all plans share. If `None`, each plan reads the files again.
     pub view: Option<ProjectView>,
+    /// The name of the Compose project in a run that is replayed, whose directory may have been renamed.
+    pub project_name: Option<String>,
     /// Returns a loader for guests that mount only what the given source may read.
     pub confined_guest_loader: Option<fn(FileSource) -> ProgramLoader>,
 }
@@ -119,6 +121,7 @@ impl ProgramRegistry {
             check_command,
             permissions: ProjectPermissions::default(),
             view: None,
+            project_name: None,
             confined_guest_loader: None,
             images: None,
             invariants: InvariantRegistry::default(),

@@ -5,11 +5,14 @@ use std::path::PathBuf;
 use std::{fmt, io};
 
 use squall_host::Diagnostics;
+pub use squall_record::TestReplay as Replay;
+use squall_record::untrusted::one_line;
 use squall_record::{Implementation, PlatformKind, RunRecord};
 use squall_report::replay::short_hash;
 use squall_report::text::{TextReport, Verbosity};
+use squall_testbed::Frontend;
 
-use crate::seeds::{SEED, TRACE};
+use crate::images::Stderr;
 use crate::{Fault, Operation, output, real};
 
 /// The maximum number of operations that a failure lists.
@@ -57,46 +60,17 @@ pub struct Failed {
     pub replay: Replay,
     /// The HTML report, if it could be written. The record is next to it, with the extension `json`.
     pub report: Option<PathBuf>,
+    /// The file of the finding, if the test has no code that a scenario file would lack.
+    pub finding: Option<PathBuf>,
 }
 
-/// A shell command that replays a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Replay(String);
-
-impl Replay {
-    /// Returns the command for the current thread's test, with one seed or (`None`) all seeds. With
-    /// a trace hash, the command checks that it reproduces that trace.
-    pub(crate) fn for_current_test(seed: Option<u64>, trace_hash: Option<&str>) -> Self {
-        let package = std::env::var("CARGO_PKG_NAME").ok();
-        let platform = real::selected();
-        let trace_hash = trace_hash.filter(|_| platform.is_none());
-        let command =
-            Self::new(seed, trace_hash, package.as_deref(), output::test_name().as_deref());
-        let Some(name) = platform else { return command };
-        let with_feature = format!("cargo test --features squall/{name}");
-        Self(format!("{}={name} {}", real::ON, command.0.replacen("cargo test", &with_feature, 1)))
-    }
-
-    fn new(
-        seed: Option<u64>,
-        trace_hash: Option<&str>,
-        package: Option<&str>,
-        test: Option<&str>,
-    ) -> Self {
-        let seed = seed.map(|seed| format!("{SEED}={seed} "));
-        let trace = trace_hash.and_then(short_hash).map(|digits| format!("{TRACE}={digits} "));
-        let package = package.map(|name| format!(" -p {name}"));
-        let test = test.map(|name| format!(" -- --exact {name}"));
-        let [seed, trace, package, test] =
-            [seed, trace, package, test].map(Option::unwrap_or_default);
-        Self(format!("{seed}{trace}cargo test{package}{test}"))
-    }
-}
-
-impl fmt::Display for Replay {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
+/// Returns the command for the current thread's test, with one seed or (`None`) all seeds. With a trace
+/// hash, the command checks that it reproduces that trace.
+pub(crate) fn replay(seed: Option<u64>, trace_hash: Option<&str>) -> Replay {
+    let platform = real::selected();
+    let trace = trace_hash.filter(|_| platform.is_none()).and_then(short_hash).map(str::to_owned);
+    let package = std::env::var("CARGO_PKG_NAME").ok();
+    Replay { package, test: output::test_name(), platform, seed, trace }
 }
 
 impl fmt::Display for Failed {
@@ -118,6 +92,14 @@ impl Failed {
 
     pub(crate) fn is_simulated(&self) -> bool {
         !self.cause.as_ref().is_ok_and(|it| it.summary.platform != PlatformKind::Simulation)
+    }
+
+    /// Prints the failure before it is shrunk, also if the test harness captures the output.
+    pub(crate) fn print_summary(&self) {
+        let reason =
+            self.cause.as_ref().map_or_else(|it| Some(it.clone()), |it| it.summary.reason());
+        let reason = one_line(&reason.or(self.mismatch.clone()).unwrap_or_default(), 200);
+        Stderr.print(&format!("{}: seed {} fails: {reason}; shrinking", self.test, self.seed));
     }
 
     /// Renders the report as `squall run` prints it.
@@ -160,7 +142,10 @@ impl Failed {
         if let Some(path) = &self.report {
             text.note("report", &path.display().to_string())?;
         }
-        text.note("replay", &self.replay.0)?;
+        if let Some(path) = &self.finding {
+            text.note("finding", &path.display().to_string())?;
+        }
+        text.note("replay", &self.replay.to_string())?;
         Ok(text.into_inner())
     }
 }
@@ -171,20 +156,4 @@ fn emulators_with_unsupported_features(record: &RunRecord) -> impl Iterator<Item
         record.origin.containers.iter().filter(|it| it.implementation == Implementation::Emulator);
     let names = emulated.map(|it| it.name.as_str());
     names.filter(|name| record.summary.unsupported.iter().any(|it| it.contains(name)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn replay_command_includes_the_known_seed_package_and_test() {
-        for (package, thread, command) in [
-            (Some("shop"), Some("a::b"), "SQUALL_SEED=7 cargo test -p shop -- --exact a::b"),
-            (Some("shop"), None, "SQUALL_SEED=7 cargo test -p shop"),
-            (None, None, "SQUALL_SEED=7 cargo test"),
-        ] {
-            assert_eq!(Replay::new(Some(7), None, package, thread).to_string(), command);
-        }
-    }
 }

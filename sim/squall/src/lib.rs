@@ -90,6 +90,7 @@ mod client;
 mod cores;
 pub mod failure;
 pub mod fault;
+mod finding;
 mod generated;
 mod images;
 mod operation;

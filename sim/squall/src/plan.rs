@@ -34,6 +34,7 @@ impl Test {
             programs.add(name, squall_platform_simulated::user_program(loader.clone()));
         }
         programs.permissions = self.permissions.clone();
+        programs.invariants = self.invariants.clone();
         programs.view.get_or_insert_default();
         programs.images =
             Some(images::lookup(self.permissions.clone()).map_err(Diagnostics::from)?);
@@ -117,6 +118,9 @@ impl Test {
         })?;
         let mut project =
             Project::from_plan(plan, &Selection::default(), programs, Arc::new(TestOutput))?;
+        if let Some(file) = self.source() {
+            project = project.with_findings(&file, self.variant.as_deref());
+        }
         if project.needs_discovery() {
             if has_additions {
                 let error = Diagnostic::at(

@@ -28,7 +28,7 @@ use crate::workload::WorkloadSlot;
 use crate::{Failure, Fault, Test};
 use image::TestImage;
 use platform::to_diagnostics;
-pub(crate) use platform::{ON, platform, selected};
+pub(crate) use platform::{platform, selected};
 
 impl Test {
     /// Runs one seed after another until one fails. Returns the record of the last one.
@@ -54,12 +54,12 @@ impl Test {
                 continue;
             }
             let located = Vec::from_iter(faults.iter().map(|it| self.locate(it.clone())));
-            let simulated = self.testbed(programs, &located, false)?.plan(Some(seed))?.plan;
-            let mut plan = self.real_plan(Scenario::clone(&simulated.scenario))?;
+            let simulated = self.testbed(programs, &located, false)?.plan(Some(seed))?;
+            let mut plan = self.real_plan(Scenario::clone(&simulated.plan.scenario))?;
             plan.image_replacements.clone_from(&image.replacements);
 
-            let first = first.get_or_insert_with(|| PlannedRun::new(plan.clone(), seed));
-            let mut run = first.with_plan(plan, seed);
+            let mut run = simulated.with_real_plan(plan, first.as_ref());
+            first.get_or_insert_with(|| run.clone());
             let check = self.attach_workloads(&mut run);
             let record = run
                 .run_on(platform, &run.options(), Arc::new(()), check)

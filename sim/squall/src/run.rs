@@ -11,7 +11,7 @@ use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::untrusted::printable;
 use squall_record::{Invariant, RunRecord, Summary, Verdict};
-use squall_sweep::{Ended, Executor};
+use squall_sweep::{Ended, Executor, add_traces};
 use squall_testbed::child::ChildSettings;
 use squall_testbed::{Frontend, PlannedRun, Testbed};
 
@@ -61,9 +61,13 @@ impl Test {
     /// such seed, with a reduced set of faults that still causes it.
     #[track_caller]
     pub fn run(&self) {
-        if let Err(failure) = self.run_seeds(true).map_err(|it| self.explain(it, true)) {
-            panic!("{failure}");
+        let Err(failure) = self.run_seeds(true) else { return };
+        if let Failure::Seed(failed) = &failure
+            && failed.is_simulated()
+        {
+            failed.print_summary();
         }
+        panic!("{}", self.explain(failure, true, true));
     }
 
     /// Like [`Test::run`], but returns the failure and keeps all faults. Returns the record of the last
@@ -77,7 +81,7 @@ impl Test {
     /// - [`Failure::NoSupportedFault`] if a real platform supports none of the generated faults.
     /// - [`Failure::Seed`] with the details of the lowest failing seed.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        self.run_seeds(true).map_err(|failure| self.explain(failure, false))
+        self.run_seeds(true).map_err(|failure| self.explain(failure, false, false))
     }
 
     /// `is_first` is false for the further cases of a property test.
@@ -112,13 +116,13 @@ impl Test {
         }
         if let Err(Failure::Seed(failed)) = &mut result {
             let trace_hash = failed.cause.as_ref().ok().map(|it| &*it.summary.trace_hash);
-            failed.replay = Replay::for_current_test(Some(failed.seed), trace_hash);
+            failed.replay = crate::failure::replay(Some(failed.seed), trace_hash);
         }
         result
     }
 
     /// Traces the lost and duplicated values of a failed run, and saves its files.
-    pub(crate) fn explain(&self, failure: Failure, shrinks: bool) -> Failure {
+    pub(crate) fn explain(&self, failure: Failure, shrinks: bool, saves_finding: bool) -> Failure {
         let Failure::Seed(mut failed) = failure else { return failure };
         let Ok(programs) = self.registry() else { return Failure::Seed(failed) };
         let is_simulated = failed.is_simulated();
@@ -127,22 +131,19 @@ impl Test {
         }
         let faults = Vec::from_iter(failed.faults.iter().map(|it| self.locate(it.clone())));
         let test = Self { operations: failed.operations.clone(), ..self.clone() };
-        if let Ok(record) = &mut failed.cause {
-            if record.anomalous_writes().next().is_some()
-                && is_simulated
-                && let Ok(testbed) = test.testbed(&programs, &faults, false)
-                && let Ok(run) = testbed.plan(Some(failed.seed))
-            {
-                // Without the traces, the explanation lists the operations.
-                let traces = executor().map(&[&run], |run| {
-                    enter_namespace(run);
-                    run.trace_values(record).unwrap_or_default()
-                });
-                let traces = traces.ok().and_then(|mut all| all.pop()?.value().ok());
-                record.value_traces = traces.unwrap_or_default();
+        let Ok(record) = &mut failed.cause else { return Failure::Seed(failed) };
+        record.origin.test = Some(failed.replay.clone());
+
+        if is_simulated
+            && let Ok(testbed) = test.testbed(&programs, &faults, false)
+            && let Ok(run) = testbed.plan(Some(failed.seed))
+        {
+            add_traces(&executor(), &run, record, &[]);
+            if saves_finding {
+                failed.finding = test.save_finding(testbed, run, record);
             }
-            failed.report = output::save(record);
         }
+        failed.report = output::save(record);
         Failure::Seed(failed)
     }
 
@@ -188,6 +189,7 @@ impl Test {
                 operations: self.operations.clone(),
                 replay: Replay::default(),
                 report: None,
+                finding: None,
                 has_other_seed: false,
             }))),
         }

@@ -28,7 +28,6 @@ use proptest::test_runner::{Config, FileFailurePersistence, RngSeed, TestCaseErr
 pub use crate::Budget;
 pub use load::{load, pace};
 
-use crate::failure::Replay;
 use crate::{Diagnostic, Failure, FaultSchedule, Generator, Operation, Test, output};
 
 /// Generates fault schedules within `budget`, for [`Test::faults`]. [`for_all`] and [`Test::run`] remove
@@ -72,12 +71,12 @@ pub fn config(cases: u32, seed: u64) -> Config {
 /// Squall does not support, stops at once.
 #[track_caller]
 pub fn for_all<S: Strategy>(config: Config, strategy: S, test: impl Fn(S::Value) -> Test) {
-    if let Err(failure) = try_for_all(config, strategy, test) {
+    if let Err(failure) = check_all(config, strategy, test, true) {
         panic!("{failure}");
     }
 }
 
-/// Like [`for_all`], but returns the failure instead of panicking.
+/// Like [`for_all`], but returns the failure instead of panicking, and saves no finding.
 ///
 /// # Errors
 ///
@@ -87,6 +86,15 @@ pub fn try_for_all<S: Strategy>(
     config: Config,
     strategy: S,
     test: impl Fn(S::Value) -> Test,
+) -> Result<(), Failure> {
+    check_all(config, strategy, test, false)
+}
+
+fn check_all<S: Strategy>(
+    config: Config,
+    strategy: S,
+    test: impl Fn(S::Value) -> Test,
+    saves_finding: bool,
 ) -> Result<(), Failure> {
     // proptest runs progressively smaller cases, so the last failure is the smallest.
     let smallest = RefCell::new(None::<(Test, Failure)>);
@@ -110,6 +118,9 @@ pub fn try_for_all<S: Strategy>(
                 Ok(())
             }
             Err(failure) => {
+                if let (None, Failure::Seed(failed)) = (&*smallest, &failure) {
+                    failed.print_summary();
+                }
                 *smallest = Some((test, failure));
                 Err(TestCaseError::fail("the test failed"))
             }
@@ -119,8 +130,8 @@ pub fn try_for_all<S: Strategy>(
         return result.map_err(|error| Failure::Input(Diagnostic::new(error.to_string()).into()));
     };
     if let Failure::Seed(failed) = &mut failure {
-        failed.replay = Replay::for_current_test(None, None);
+        failed.replay = crate::failure::replay(None, None);
     }
     let shrinks = !is_fatal(&failure);
-    Err(test.explain(failure, shrinks))
+    Err(test.explain(failure, shrinks, saves_finding))
 }

@@ -49,6 +49,9 @@ pub struct Test {
     pub(crate) scenario: Scenario,
     /// The scenario as it was read, if it is from a file.
     pub(crate) from_file: Option<Scenario>,
+    pub(crate) variant: Option<String>,
+    /// The invariants that the scenario file and its findings can name.
+    pub(crate) invariants: InvariantRegistry,
     /// The base directory of the files that the scenario refers to, or `None` if the system is
     /// defined by `services`.
     pub(crate) directory: Option<PathBuf>,
@@ -169,6 +172,8 @@ impl Test {
         match Scenario::open_as(path, variant, invariants) {
             Ok(scenario) => Self {
                 from_file: Some(scenario.clone()),
+                variant: variant.map(str::to_owned),
+                invariants: invariants.clone(),
                 directory: Some(directory(path)),
                 seeds: scenario.seed.map_or(seeds::DEFAULT, SeedSource::range),
                 ..Self::from_scenario(scenario)
@@ -183,6 +188,8 @@ impl Test {
         Self {
             scenario,
             from_file: None,
+            variant: None,
+            invariants: InvariantRegistry::default(),
             directory: None,
             services: Vec::new(),
             programs: BTreeMap::new(),

@@ -1,104 +1,123 @@
-//! Runs the experiments of a scenario in parallel, and reduces each distinct failure to one experiment.
+//! Runs the experiments of a scenario, and turns their failures into findings.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `schedule` | decides which runs to execute; it has no I/O |
-//! | `cause` | decides whether two failures are reported as one |
+//! | `search` | decides which runs to execute |
+//! | `runs` | executes them in a pool |
+//! | `findings` | tries the saved findings, and saves the new ones |
 
-mod cause;
-mod schedule;
+mod findings;
+mod runs;
+mod search;
 
-use std::cell::RefCell;
-use std::sync::Arc;
+use squall_record::{Experiment, ExperimentSet, Invocation, Replay, RunRecord, Verdict};
 
-use squall_host::launch::chain;
-use squall_record::{Experiment, RunRecord};
-use squall_runner::{ProgressListener, RunOptions};
-use squall_testbed::child::{Progress, Reporter};
-use squall_testbed::{PlannedRun, Testbed};
-
-use crate::{Executor, Stop};
-pub use schedule::{ExperimentResults, ExperimentRun, RunSelection};
-use schedule::{Job, Schedule};
+use crate::{Executor, Stop, SweepScenario};
+use runs::PooledRuns;
+use search::Search;
 
 #[derive(Clone, Copy, Debug)]
-pub struct ExperimentSettings {
+pub struct ExperimentSettings<'a> {
     pub seed: u64,
+    /// Whether the search continues after a failure.
+    pub keeps_going: bool,
     /// Whether the records include the headers and bodies of requests.
     pub records_exchanges: bool,
+    /// Selects the requests to trace in the first failed run.
+    pub traced_requests: fn(&RunRecord) -> Vec<usize>,
+    /// The start of the replay commands.
+    pub invocation: &'a Invocation,
 }
 
-/// Runs all experiments of `testbed`. `on_result` also gets whether an earlier failure has the same cause.
+#[derive(Debug)]
+pub struct ExperimentResults {
+    pub set: ExperimentSet,
+    /// The run of each finding that occurred, and the shortest command that repeats it.
+    pub findings: Vec<(RunRecord, Replay)>,
+    /// The series, those that did not pass first.
+    pub series: Vec<RunRecord>,
+    /// The runs that have no result, because Squall failed.
+    pub errors: Vec<(Replay, String)>,
+    pub stop: Option<Stop>,
+}
+
+/// Runs the experiments of `source`. `on_result` gets each result in order, and whether an earlier one has
+/// failed in the same way.
 pub fn run(
     executor: &Executor,
-    testbed: &Testbed,
-    settings: ExperimentSettings,
-    mut on_result: impl FnMut(&Experiment, bool),
-) -> Result<ExperimentResults, String> {
-    let (scenario, secrets) = (&testbed.base().scenario, &testbed.base().secrets);
-    let alone = scenario.phases.iter().filter(|it| it.is_experiment && it.has_lasting_effect());
-    let alone = Vec::from_iter(alone.map(|it| it.name.value.clone()));
-    let schedule = RefCell::new(Schedule::new(scenario.experiments(), &alone, settings.seed));
-    let mut pool = executor.pool(|job: &Job, reporter| {
-        execute(testbed, job, schedule.borrow().record_to_trace(job), settings, Arc::new(reporter))
+    source: &SweepScenario,
+    mut settings: ExperimentSettings<'_>,
+    on_result: &mut dyn FnMut(&Experiment, bool),
+) -> ExperimentResults {
+    let scenario = &source.testbed.base().scenario;
+    let phases = scenario.phases.iter().filter(|phase| phase.is_experiment);
+    let (alone, shared): (Vec<_>, Vec<_>) = phases.partition(|phase| phase.has_lasting_effect());
+    let [alone, shared] =
+        [alone, shared].map(|all| Vec::from_iter(all.iter().map(|it| it.name.value.clone())));
+    let width = if source.testbed.has_expensive_start() { 1 } else { 2 };
+    let (names, series) = (scenario.experiments(), search::divide(&shared, &alone, width));
+
+    let mut runs = PooledRuns::new(executor, source, settings, on_result);
+    let mut search = Search::default();
+    let mut saved = findings::untried(source);
+    let stop = (search.run(&mut runs, (&names, series), settings.seed, settings.keeps_going))
+        .and_then(|()| findings::try_saved(&mut runs, &mut search, &mut saved))
+        .err();
+    let (mut experiments, errors) = runs.finish();
+
+    let (mut findings, mut rows) = (Vec::new(), Vec::new());
+    for failure in search.failures {
+        let (record, replay, row) =
+            findings::save(executor, source, settings, failure, stop.is_none());
+        saved.retain(|other| other.file != row.file);
+        rows.push(row);
+
+        // A failure in the final checks is attributed to the experiment that reproduced it.
+        if let [alone] = &record.summary.experiments[..]
+            && let Some(result) = experiments.iter_mut().find(|it| it.name == alone.name)
+        {
+            (result.verdict, result.reason) = (Verdict::Failed, record.summary.reason());
+        }
+        findings.push((record, replay));
+        // Only the first finding is in the reports.
+        settings.traced_requests = |_| Vec::new();
+    }
+
+    let mut series = Vec::from_iter(search.series.into_iter().map(|run| run.record));
+    // A series that has passed and ended early would be inconclusive in a replay.
+    series.sort_by_key(|RunRecord { summary, origin, .. }| {
+        let planned = origin.replay.as_ref().map_or(0, |it| it.selection.experiments.len());
+        let has_passed = summary.verdict == Verdict::Passed;
+        (has_passed, has_passed && summary.experiments.len() < planned)
     });
+    let mut not_run = names;
+    experiments.retain(|it| not_run.contains(&it.name));
+    not_run.retain(|name| experiments.iter().all(|it| it.name != *name));
 
-    let mut queue = Vec::new();
-    loop {
-        while let Some(job) = schedule.borrow_mut().next_job(queue.is_empty()) {
-            queue.push(job);
-        }
-        let Some((job, later)) = queue.split_first() else { break };
-        let result = pool.result(job, later, |progress, _| {
-            if let Progress::Passed(mut passed) = progress {
-                passed.reason = passed.reason.map(|it| secrets.masked(&it));
-                on_result(&passed, false);
-                schedule.borrow_mut().add_passed(passed);
-            }
-        });
-        let result = match result {
-            Ok(outcome) => outcome.value().flatten().map_err(|error| secrets.masked(&error)),
-            Err(Stop::Error(error)) => return Err(error),
-            Err(_) => break,
-        };
-        if let Some((ended, is_known)) = schedule.borrow_mut().end_job(queue.remove(0), result) {
-            on_result(&ended, is_known);
-        }
-    }
-    drop(pool);
-    Ok(schedule.into_inner().into_results(!queue.is_empty()))
-}
-
-impl RunSelection {
-    /// Returns the plan of this run.
-    pub fn plan(&self, testbed: &Testbed) -> Result<PlannedRun, String> {
-        let testbed = testbed.with_experiments(self.experiments.clone());
-        testbed.plan(Some(self.seed)).map_err(|errors| errors.to_string())
-    }
-}
-
-/// Executes a job in this process.
-fn execute(
-    testbed: &Testbed,
-    job: &Job,
-    traced: Option<&RunRecord>,
-    settings: ExperimentSettings,
-    reporter: Arc<Reporter>,
-) -> Result<RunRecord, String> {
-    let run = job.selection().plan(testbed)?;
-    if let Some(record) = traced {
-        let value_traces = run.trace_values(record).map_err(|error| chain(&error))?;
-        return Ok(RunRecord { value_traces, ..record.clone() });
-    }
-    let options = RunOptions {
-        records_exchanges: settings.records_exchanges,
-        may_skip_experiments: true,
-        ..run.options()
+    let is_complete = stop.is_none() && errors.is_empty() && not_run.is_empty();
+    let verdict = match series.first().map(|record| record.summary.verdict) {
+        _ if !findings.is_empty() => Verdict::Failed,
+        Some(Verdict::Passed) if is_complete => Verdict::Passed,
+        _ => Verdict::Inconclusive,
     };
-    let progress: Arc<dyn ProgressListener> =
-        if matches!(job, Job::Series(_)) { reporter } else { Arc::new(()) };
-    let mut record = run.simulate_with(&options, progress, None).map_err(|error| chain(&error))?;
-    record.origin.containers =
-        squall_platform_simulated::with_versions(&run.plan.outline.containers);
-    Ok(record)
+    let mut set = ExperimentSet {
+        scenario: scenario.name.clone(),
+        seed: settings.seed,
+        verdict,
+        experiments,
+        not_run,
+        findings: [rows, saved].concat(),
+        ..ExperimentSet::default()
+    };
+    for summary in series.iter().map(|record| &record.summary) {
+        set.scope.extend(&summary.scope);
+        add_new(&mut set.verdict_notes, summary.verdict_notes());
+        add_new(&mut set.nondeterminism, summary.nondeterminism.clone());
+    }
+    ExperimentResults { set, findings, series, errors, stop }
+}
+
+fn add_new(all: &mut Vec<String>, mut more: Vec<String>) {
+    more.retain(|text| !all.contains(text));
+    all.append(&mut more);
 }

@@ -1,4 +1,4 @@
-//! Decides whether a saved finding is fixed.
+//! Saves findings, and decides whether a saved finding is fixed.
 //!
 //! A shrunk scenario cannot show a fix: its times, durations and preemptions are minimal for one seed
 //! and one version of the system, and its clients and checks are copies. A trial is therefore a
@@ -6,12 +6,12 @@
 //! seeds, and the failure rate is measured with trials too.
 
 mod faults;
+mod file;
 mod gaps;
 mod trial;
 mod trials;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepSummary, TrackedFinding,
@@ -21,85 +21,125 @@ use squall_scenario::Scenario;
 use squall_scenario::file::SavedFinding;
 use squall_scenario::file::write::write;
 use squall_testbed::OpenError;
+use squall_testbed::finding::FindingFile;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::SweepScenario;
 use faults::SavedFaults;
+pub use file::{Destination, SavedRun, save, save_run};
 pub use trial::{TrialRun, TrialTally};
 
 /// The number of seeds that are searched for the saved faults.
 const SEEDS_MAX: u64 = 20_000;
 
 /// A saved finding, and the current version of the scenario in which it was found.
+#[derive(Clone)]
 pub struct Finding {
-    pub path: PathBuf,
-    pub saved: SavedFinding,
-    /// The seed of the saved file.
-    pub seed: Option<u64>,
+    pub file: FindingFile,
     faults: SavedFaults,
+    /// It has only the experiments of `file`.
     source: SweepScenario,
     /// `source` with shifted steps, if it has any to shift.
-    pub shifted: Option<SweepScenario>,
+    shifted: Option<SweepScenario>,
+}
+
+/// Returns the `finding` key, without counts, for a failure of `source` that `scenario` reproduces.
+pub fn describe(source: &SweepScenario, scenario: &Scenario, signature: String) -> SavedFinding {
+    SavedFinding {
+        source: source.file.rsplit('/').next().unwrap_or_default().to_owned(),
+        variant: source.selection.variant.clone(),
+        signature,
+        failed: None,
+        passed: None,
+        digest: digest(source, scenario),
+        other_failures: Vec::new(),
+        gaps: Vec::new(),
+        accepted: None,
+    }
+}
+
+/// Returns the experiments of a finding, unless it has none or `source` lacks one.
+pub(crate) fn experiments(file: &FindingFile, source: &SweepScenario) -> Option<Vec<String>> {
+    let names = file.scenario.experiments();
+    let exist = source.testbed.base().scenario.check_experiments(&names).is_ok();
+    (exist && !names.is_empty()).then_some(names)
+}
+
+/// Returns the row of a saved finding in the result of a command, without counts.
+pub(crate) fn row(
+    file: &FindingFile,
+    source: &SweepScenario,
+    status: FindingStatus,
+) -> TrackedFinding {
+    let secrets = &source.testbed.base().secrets;
+    let steps = SavedFaults::new(&file.scenario).steps;
+    TrackedFinding {
+        status,
+        scenario: source.label(),
+        signature: file.id.signature.clone(),
+        now: FailureCounts::default(),
+        before: counts(file.saved.failed.unwrap_or(0), file.saved.passed.unwrap_or(0)),
+        file: Some(file.path.display().to_string()),
+        faults: steps.iter().map(|step| secrets.masked(&step.to_string())).collect(),
+        reason: file.saved.accepted.as_ref().map(|reason| secrets.masked(reason)),
+    }
 }
 
 impl Finding {
-    /// Returns `None` if `file` is not a finding of `source` and its variant.
+    /// Prepares the trials of a finding. They use the first of `sources` with which its failure rate was
+    /// measured, or else `default`.
     pub fn new(
-        path: PathBuf,
-        file: &Scenario,
-        source: &SweepScenario,
-    ) -> Result<Option<Self>, OpenError> {
-        let is_of_source = |it: &SavedFinding| {
-            it.source == file_name(source) && it.variant == source.selection.variant
-        };
-        let Some(saved) = file.finding.clone().filter(is_of_source) else { return Ok(None) };
+        file: FindingFile,
+        default: &SweepScenario,
+        sources: &[SweepScenario],
+    ) -> Result<Self, OpenError> {
+        let measured = sources.iter().find(|it| file.saved.digest == digest(it, &file.scenario));
+        let source = measured.unwrap_or(default);
+        let names = experiments(&file, source).filter(|_| source.selection.experiments.is_empty());
+        let source = names.map_or_else(|| source.clone(), |names| source.with_experiments(names));
+
         let shifted = source.testbed.with_shifted_steps()?.map(|testbed| SweepScenario {
-            file: source.file.clone(),
             selection: Selection { shift_steps: true, ..source.selection.clone() },
             testbed,
-            fingerprint: source.fingerprint.clone(),
+            ..source.clone()
         });
-        let (seed, faults) = (file.seed, SavedFaults::new(file));
-        Ok(Some(Self { path, saved, seed, faults, source: source.clone(), shifted }))
+        Ok(Self { faults: SavedFaults::new(&file.scenario), file, source, shifted })
     }
 
-    /// Returns the scenario with which the failure rate in `file` was measured, if it is unchanged.
-    pub fn measured_with<'a>(
-        file: &Scenario,
-        all: &'a [SweepScenario],
-    ) -> Option<&'a SweepScenario> {
-        let saved = file.finding.as_ref()?;
-        all.iter().find(|source| saved.digest == digest(source))
+    /// Returns the scenarios of the trials.
+    pub fn scenarios(&self) -> impl Iterator<Item = &SweepScenario> {
+        [&self.source].into_iter().chain(&self.shifted)
     }
 
-    /// Returns the `finding` key for a failure of `source`, without counts.
-    pub fn unmeasured(source: &SweepScenario, signature: &Signature) -> SavedFinding {
-        SavedFinding {
-            source: file_name(source),
-            variant: source.selection.variant.clone(),
-            signature: signature.to_string(),
-            failed: None,
-            passed: None,
-            digest: digest(source),
-            other_failures: Vec::new(),
-            gaps: Vec::new(),
-        }
+    /// Returns true if the failure rate is unknown, or is from too few runs or from another scenario.
+    pub fn needs_rate(&self) -> bool {
+        self.runs_to_verify().is_none() || self.before().runs < trials::MEASURED_FAILURES.into()
     }
 
-    /// Sets the counts from trials of the system that has `failures`.
-    pub fn set_rate(&mut self, trials: &TrialTally, failures: &[DistinctFailure]) {
-        if trials.failed + trials.passed > 0 {
-            (self.saved.failed, self.saved.passed) = (Some(trials.failed), Some(trials.passed));
-        }
+    /// Saves the counts from trials of the system that has `failures`. The error is a message for the user.
+    pub fn save_rate(
+        &mut self,
+        trials: &TrialTally,
+        failures: &[DistinctFailure],
+    ) -> Result<(), String> {
         let others = self.other_failures(trials, failures);
-        self.saved.other_failures = others.iter().map(Signature::to_string).collect();
-        self.saved.gaps = trials.new_gaps.iter().cloned().collect();
+        let saved = SavedFinding {
+            failed: Some(trials.failed),
+            passed: Some(trials.passed),
+            digest: digest(&self.source, &self.file.scenario),
+            other_failures: others.iter().map(Signature::to_string).collect(),
+            gaps: trials.gaps.iter().cloned().collect(),
+            ..self.file.saved.clone()
+        };
+        file::update(&self.file, &saved)?;
+        self.file.saved = saved;
+        Ok(())
     }
 
-    /// Returns the seeds that generate faults like the saved ones, except [`Self::seed`].
-    pub fn seeds(&self) -> impl Iterator<Item = u64> {
+    /// Returns the seeds that generate faults like the saved ones, except the saved seed.
+    fn seeds(&self) -> impl Iterator<Item = u64> {
         (0..SEEDS_MAX).filter(move |seed| {
-            Some(*seed) != self.seed
+            Some(*seed) != self.file.scenario.seed
                 && self.faults.are_planned(&self.scenario(*seed).testbed, *seed)
         })
     }
@@ -109,9 +149,11 @@ impl Finding {
         self.before().runs_to_verify().filter(|_| !self.is_stale())
     }
 
-    /// Returns true if a failure of a sweep is this finding.
+    /// Returns true if a failure of a sweep can be this finding. Only shrinking would show which of its
+    /// faults it needs. An accepted failure is not listed in a sweep.
     pub fn is(&self, failure: &DistinctFailure) -> bool {
-        failure.label() == self.source.label()
+        self.file.saved.accepted.is_none()
+            && failure.label() == self.source.label()
             && failure.signature.as_ref().is_some_and(|it| self.has_signature(it))
     }
 
@@ -122,35 +164,30 @@ impl Finding {
         trials: &TrialTally,
         summary: &SweepSummary,
     ) -> Option<Signature> {
-        let known = &self.saved.other_failures;
+        let known = &self.file.saved.other_failures;
         let mut others = self.other_failures(trials, &summary.failures).into_iter();
         others.find(|other| !known.iter().any(|saved| other.matches_text(saved)))
     }
 
-    /// Returns the status after the trials and the sweep.
-    pub fn status(&self, trials: &TrialTally, summary: &SweepSummary) -> TrackedFinding {
-        let scenario = self.source.label();
-        let now = match summary.failures.iter().find(|failure| self.is(failure)) {
-            Some(it) => FailureCounts { failed: it.runs, runs: summary.runs_of(&scenario) },
+    /// Returns the status after the trials and the sweep, in which it has occurred as `failure`.
+    pub fn status(
+        &self,
+        trials: &TrialTally,
+        summary: &SweepSummary,
+        failure: Option<&DistinctFailure>,
+    ) -> TrackedFinding {
+        let now = match failure {
+            Some(it) => FailureCounts { failed: it.runs, runs: summary.runs_of(&it.label()) },
             None => counts(trials.failed, trials.passed),
         };
-        let reason = if now.failed > 0 { None } else { self.missing_evidence(trials, summary) };
-        let status = match reason {
-            _ if now.failed > 0 => FindingStatus::Ongoing,
-            Some(_) => FindingStatus::Unseen,
-            None => FindingStatus::Fixed,
+        let (status, reason) = match self.missing_evidence(trials, summary) {
+            _ if self.file.saved.accepted.is_some() => (FindingStatus::Known, None),
+            _ if now.failed > 0 => (FindingStatus::Ongoing, None),
+            Some(reason) => (FindingStatus::Unseen, Some(reason)),
+            None => (FindingStatus::Fixed, None),
         };
-        let secrets = &self.source.testbed.base().secrets;
-        TrackedFinding {
-            status,
-            scenario,
-            signature: self.saved.signature.clone(),
-            now,
-            before: self.before(),
-            file: Some(self.path.display().to_string()),
-            faults: self.faults.steps.iter().map(|it| secrets.masked(&it.to_string())).collect(),
-            reason,
-        }
+        let row = row(&self.file, &self.source, status);
+        TrackedFinding { now, reason: reason.or(row.reason), ..row }
     }
 
     /// Returns why runs without the failure do not show that it is fixed.
@@ -163,10 +200,12 @@ impl Finding {
                 "the scenario or the options have changed since its failure rate was measured"
             }
             None => "its failure rate is unknown; before the fix, use `--shrink` with more seeds",
-            Some(_) if trials.passed == 0 && trials.runs > 0 => trials.new_gaps.first().map_or(
-                "no run passed the check while the saved faults had an effect",
-                String::as_str,
-            ),
+            Some(_) if trials.passed == 0 && trials.runs > 0 => {
+                trials.gaps.iter().find(|it| !self.file.saved.gaps.contains(it)).map_or(
+                    "no run passed the check while the saved faults had an effect",
+                    String::as_str,
+                )
+            }
             Some(needed) => {
                 let more = needed.saturating_sub(trials.passed.into());
                 return (more > 0).then(|| format!("{more} more are needed"));
@@ -178,12 +217,15 @@ impl Finding {
     /// Returns the scenario of a trial. The saved seed runs as written, which repeats the failure if
     /// the system has not changed.
     fn scenario(&self, seed: u64) -> &SweepScenario {
-        self.shifted.as_ref().filter(|_| Some(seed) != self.seed).unwrap_or(&self.source)
+        self.shifted
+            .as_ref()
+            .filter(|_| Some(seed) != self.file.scenario.seed)
+            .unwrap_or(&self.source)
     }
 
     /// Returns true if the failure rate was measured with another scenario or other options.
     fn is_stale(&self) -> bool {
-        self.saved.digest != digest(&self.source)
+        self.file.saved.digest != digest(&self.source, &self.file.scenario)
     }
 
     /// Returns the other signatures of the finding's check.
@@ -200,15 +242,15 @@ impl Finding {
     }
 
     fn has_signature(&self, signature: &Signature) -> bool {
-        signature.matches_text(&self.saved.signature)
+        signature.matches_text(&self.file.saved.signature)
     }
 
     fn has_check(&self, check: &FailedCheck) -> bool {
-        Signature::is_name_of_check(&self.saved.signature, &check.to_string())
+        Signature::is_name_of_check(&self.file.saved.signature, &check.to_string())
     }
 
     fn before(&self) -> FailureCounts {
-        counts(self.saved.failed.unwrap_or(0), self.saved.passed.unwrap_or(0))
+        counts(self.file.saved.failed.unwrap_or(0), self.file.saved.passed.unwrap_or(0))
     }
 }
 
@@ -216,22 +258,30 @@ fn counts(failed: u32, passed: u32) -> FailureCounts {
     FailureCounts { failed: failed.into(), runs: u64::from(failed) + u64::from(passed) }
 }
 
-fn file_name(source: &SweepScenario) -> String {
-    source.file.rsplit('/').next().unwrap_or_default().to_owned()
-}
-
-/// Hashes how the system is tested. Omits the configuration of the system, which a fix may change.
-fn digest(source: &SweepScenario) -> String {
+/// Hashes how the system is tested in the experiments of the finding `file`. Omits the configuration of
+/// the system, which a fix may change, and therefore also what discovery has found.
+fn digest(source: &SweepScenario, file: &Scenario) -> String {
+    let Selection { explore, setup, test, requests, call_fault, .. } = &source.selection;
     let mut scenario = Scenario::clone(&source.testbed.base().scenario);
+    if !file.experiments().is_empty() {
+        scenario.select_experiments(&file.experiments());
+    }
     scenario.name.clear();
     (scenario.description, scenario.seed, scenario.allow_failure) = (None, None, None);
+
     let system = &mut scenario.system;
     system.over = None;
     system.environment.clear();
     system.images.clear();
     system.scale.clear();
     system.implementations.values_mut().for_each(|program| program.settings = None);
-    let mut text = format!("{} {}", source.selection.explore, write(&scenario, ""));
-    text.extend(source.selection.call_fault.as_ref().map(ToString::to_string));
+
+    let mut text = if scenario.is_generated() {
+        let requests = Vec::from_iter(requests.iter().map(|it| &it.masked));
+        format!("{explore} {setup:?} {test:?} {requests:?}")
+    } else {
+        format!("{explore} {}", write(&scenario, ""))
+    };
+    text.extend(call_fault.as_ref().map(ToString::to_string));
     format!("{:016x}", xxh3_64(text.as_bytes()))
 }

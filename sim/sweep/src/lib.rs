@@ -12,6 +12,7 @@
 //! | `replay` | the runs that are repeated to detect nondeterminism |
 //! | [`experiments`] | runs the experiments of one scenario, and reproduces their failures |
 //! | [`shrink`] | executes the runs of a shrinking search |
+//! | `trace` | repeats a failed run to trace it |
 //! | [`finding`] | saves a finding, and decides whether it is fixed |
 //!
 //! The result of a search does not depend on the number of jobs, unless a deadline ends it.
@@ -30,10 +31,12 @@ mod replay;
 mod scenario;
 pub mod seeds;
 pub mod shrink;
+mod trace;
 
 pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
 pub use merge::ShardMerger;
 pub use outcome::{ChildRunResult, outcome};
-pub use pool::{Backend, Ended, Executor, Permit, Pool, Stop};
+pub use pool::{Backend, Ended, Executor, JobEvent, Permit, Pool, Stop};
 pub use replay::{ReplaySample, repeat};
 pub use scenario::SweepScenario;
+pub use trace::add_traces;

@@ -112,6 +112,7 @@ impl ShardMerger {
         let parts = self.summaries.iter().flat_map(|(_, part)| &part.findings);
         let mut all = Vec::from_iter(parts.cloned());
         for finding in &mut all {
+            self.tally.count_if_known(finding);
             // The shard that had the failure may not have written its summary.
             if let Some(failure) = summary.failures.iter().find(|failure| finding.is(failure)) {
                 finding.status = finding.status.min(FindingStatus::Ongoing);
@@ -123,8 +124,12 @@ impl ShardMerger {
             }
         }
         all.sort_by_key(|finding| (finding.status, finding.file.is_none()));
-        let mut seen = BTreeSet::new();
-        all.retain(|it| seen.insert((it.scenario.clone(), it.signature.clone())));
+        // A shard's unsaved finding may have been saved by another.
+        let (mut files, mut signatures) = (BTreeSet::new(), BTreeSet::new());
+        all.retain(|it| {
+            let is_first = signatures.insert((it.scenario.clone(), it.signature.clone()));
+            it.file.clone().map_or(is_first, |file| files.insert(file))
+        });
         all
     }
 

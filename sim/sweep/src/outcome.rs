@@ -103,6 +103,7 @@ pub fn outcome(
         metrics: summary.map(run_metrics).unwrap_or_default(),
         properties: summary.map(run_properties).unwrap_or_default(),
         findings,
+        accepted: summary.iter().flat_map(|it| &it.accepted).map(|it| it.file.clone()).collect(),
         allow_failure: None,
         containers: ReplacedContainers::default(),
         scope: summary.map(|summary| summary.scope.clone()).unwrap_or_default(),

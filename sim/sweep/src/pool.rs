@@ -12,18 +12,23 @@ use std::ops::ControlFlow;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use squall_testbed::child::{ChildOutcome, PoolEvent, Progress};
+use squall_testbed::child::{ChildFailure, ChildOutcome, PoolEvent, Progress};
 
 pub use executor::{Executor, Permit};
 
 /// The real time between two updates of the status.
 const TICK: Duration = Duration::from_millis(200);
 
+/// A job that the deadline cancels counts as hung if it has taken this many times as long as any other,
+/// and at least [`HUNG_MIN`]. A deadline that precedes the time limit of a run would otherwise hide it.
+const HUNG_FACTOR: u32 = 20;
+const HUNG_MIN: Duration = Duration::from_secs(10);
+
 /// The processes that execute jobs. Each job that is not cancelled ends exactly once. Errors are
 /// messages for the user.
 pub trait Backend<J, T> {
-    /// Returns true if another job can start now, which the caller then does. It must return true if no
-    /// job is running.
+    /// Returns true if another job can start now, as it must if none is running. The caller must then call
+    /// [`Self::start`].
     fn reserve(&mut self) -> bool;
 
     fn start(&mut self, number: u128, job: J) -> Result<(), String>;
@@ -58,6 +63,12 @@ pub struct Ended<J, T> {
     pub elapsed: Duration,
 }
 
+#[derive(Debug, PartialEq, Eq)]
+pub enum JobEvent<T> {
+    Progress(Progress),
+    Ended(ChildOutcome<T>),
+}
+
 /// Jobs in progress. Dropping the pool cancels them.
 pub struct Pool<'a, J, T> {
     /// The time at which the pool stops with [`Stop::Time`].
@@ -68,8 +79,9 @@ pub struct Pool<'a, J, T> {
     pub(crate) next_number: u128,
     executor: &'a Executor,
     backend: Box<dyn Backend<J, T> + 'a>,
-    running: BTreeMap<u128, J>,
-    /// The events that [`Self::result`] has received before they were requested.
+    /// The jobs with their start times.
+    running: BTreeMap<u128, (J, Instant)>,
+    /// The events that [`Self::next_event`] has received before they were requested.
     early_results: Vec<Ended<J, T>>,
     early_progress: Vec<(J, Progress)>,
     started: Instant,
@@ -104,6 +116,7 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
         let (start, count) = (Instant::now(), jobs.size_hint().1.unwrap_or(usize::MAX));
         let mut ready = BTreeMap::new();
         let mut ended = 0;
+        let mut slowest = Duration::ZERO;
         let mut result = Ok(());
 
         while result.is_ok() && (jobs.peek().is_some() || !self.running.is_empty()) {
@@ -111,10 +124,14 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
             match self.step(&mut jobs) {
                 Ok(None) => {}
                 Ok(Some((number, end))) => {
+                    slowest = slowest.max(end.elapsed);
                     ready.insert(number, end);
                     ended += 1;
                 }
                 Err(stop) => {
+                    if stop == Stop::Time && ended > 0 {
+                        ready.extend(self.hung((slowest * HUNG_FACTOR).max(HUNG_MIN)));
+                    }
                     self.retain(|_| false);
                     result = Err(stop);
                 }
@@ -145,22 +162,17 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
         }
     }
 
-    /// Returns the result of `job`, and passes its progress to `on_progress`. Meanwhile, executes the
-    /// jobs in `later` on the remaining cores, and cancels all others.
-    pub fn result(
-        &mut self,
-        job: &J,
-        later: &[J],
-        mut on_progress: impl FnMut(Progress, &mut Option<(u8, String)>),
-    ) -> Result<ChildOutcome<T>, Stop>
+    /// Returns the next event of `job`. Meanwhile, executes the jobs in `later` on the remaining cores, and
+    /// cancels all others.
+    pub fn next_event(&mut self, job: &J, later: &[J]) -> Result<JobEvent<T>, Stop>
     where
         J: PartialEq,
     {
         loop {
-            let progress = self.early_progress.extract_if(.., |(other, _)| other == job);
-            progress.for_each(|(_, progress)| on_progress(progress, &mut self.status));
-            if let Some(index) = self.early_results.iter().position(|end| end.job == *job) {
-                return Ok(self.early_results.remove(index).outcome);
+            if let Some(index) = self.early_progress.iter().position(|(other, _)| other == job) {
+                return Ok(JobEvent::Progress(self.early_progress.remove(index).1));
+            } else if let Some(index) = self.early_results.iter().position(|end| end.job == *job) {
+                return Ok(JobEvent::Ended(self.early_results.remove(index).outcome));
             }
 
             let mut wanted = Vec::from_iter([job].into_iter().chain(later).cloned());
@@ -176,7 +188,7 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
         J: PartialEq,
     {
         self.retain(|job| wanted.contains(job));
-        let is_new = |job: &&J| self.running.values().all(|other| other != *job);
+        let is_new = |job: &&J| self.running.values().all(|(other, _)| other != *job);
         let new = Vec::from_iter(wanted.iter().filter(is_new).cloned());
         Ok(self.step(&mut new.into_iter().peekable())?.map(|(_, end)| end))
     }
@@ -191,7 +203,7 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
         }
         while let Some(job) = jobs.next_if(|_| self.backend.reserve()) {
             self.backend.start(self.next_number, job.clone()).map_err(Stop::Error)?;
-            self.running.insert(self.next_number, job);
+            self.running.insert(self.next_number, (job, Instant::now()));
             self.next_number += 1;
         }
 
@@ -205,11 +217,11 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
         match self.backend.wait(TICK, interrupt).map_err(Stop::Error)? {
             PoolEvent::Ended(number, outcome, elapsed) => {
                 let job = self.running.remove(&number);
-                return Ok(job.map(|job| (number, Ended { job, outcome, elapsed })));
+                return Ok(job.map(|(job, _)| (number, Ended { job, outcome, elapsed })));
             }
             PoolEvent::Progress(number, progress) => {
                 let job = self.running.get(&number).cloned();
-                self.early_progress.extend(job.map(|job| (job, progress)));
+                self.early_progress.extend(job.map(|(job, _)| (job, progress)));
             }
             PoolEvent::Timeout => {}
             PoolEvent::Interrupt => return Err(Stop::Interrupt),
@@ -217,14 +229,25 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
         Ok(None)
     }
 
+    /// Returns the jobs that have been running for longer than `limit`, as if they had timed out.
+    fn hung(&self, limit: Duration) -> impl Iterator<Item = (u128, Ended<J, T>)> {
+        let late = self.running.iter().filter(move |(_, (_, start))| start.elapsed() > limit);
+        late.map(|(number, (job, start))| {
+            let elapsed = Duration::from_secs(start.elapsed().as_secs());
+            let outcome = ChildOutcome::Failed(ChildFailure::Hung(elapsed), String::new());
+            (*number, Ended { job: job.clone(), outcome, elapsed })
+        })
+    }
+
     fn retain(&mut self, is_wanted: impl Fn(&J) -> bool) {
-        let unwanted = self.running.extract_if(.., |_, job| !is_wanted(job));
+        let unwanted = self.running.extract_if(.., |_, (job, _)| !is_wanted(job));
         unwanted.for_each(|(number, _)| self.backend.cancel(number));
     }
 }
 
 impl<J, T> Drop for Pool<'_, J, T> {
     fn drop(&mut self) {
+        self.running.keys().for_each(|number| self.backend.cancel(*number));
         self.executor.frontend.show_status(None);
     }
 }

@@ -9,7 +9,7 @@ use crate::seeds::{self, SeedPool};
 use crate::{Stop, SweepRun, SweepScenario};
 
 /// The number of the first repeated run. It exceeds that of any run in a sweep.
-const FIRST_NUMBER: u128 = 1 << 100;
+pub(crate) const FIRST_NUMBER: u128 = 1 << 100;
 
 /// The number of runs of a scenario from which at least one is sampled.
 const RUNS_MIN: u64 = 10;

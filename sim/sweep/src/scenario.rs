@@ -1,5 +1,6 @@
 //! A scenario of a sweep.
 
+use std::path::Path;
 use std::time::Duration;
 
 use squall_record::calls::CallFault;
@@ -24,6 +25,12 @@ pub struct SweepScenario {
 }
 
 impl SweepScenario {
+    /// Creates a scenario without a fingerprint.
+    pub fn new(file: &Path, selection: &Selection, testbed: Testbed) -> Self {
+        let (file, selection) = (file.display().to_string(), selection.clone());
+        Self { file, selection, testbed, fingerprint: Fingerprint::new() }
+    }
+
     /// See [`label`].
     pub fn label(&self) -> String {
         label(&self.file, self.selection.variant.as_deref())
@@ -38,6 +45,32 @@ impl SweepScenario {
             testbed: self.testbed.with_call_fault(fault),
             fingerprint: self.fingerprint.clone(),
         }
+    }
+
+    /// Returns this scenario with only these experiments.
+    #[must_use]
+    pub fn with_experiments(&self, experiments: Vec<String>) -> Self {
+        let testbed = self.testbed.with_experiments(experiments.clone());
+        Self {
+            testbed,
+            selection: Selection { experiments, ..self.selection.clone() },
+            ..self.clone()
+        }
+    }
+
+    /// Returns a scenario for each experiment that has an accepted finding, and one for the others. An
+    /// accepted failure would otherwise end each run before the later experiments.
+    pub fn split_at_accepted(self) -> Vec<Self> {
+        let accepted = self.testbed.findings().iter().filter(|it| it.saved.accepted.is_some());
+        let accepted = Vec::from_iter(accepted.flat_map(|it| it.scenario.experiments()));
+        let all = self.testbed.base().scenario.experiments().into_iter();
+        let (alone, others): (Vec<_>, Vec<_>) = all.partition(|name| accepted.contains(name));
+        if alone.is_empty() || !self.selection.experiments.is_empty() {
+            return vec![self];
+        }
+
+        let parts = [&others[..]].into_iter().chain(alone.chunks(1)).filter(|it| !it.is_empty());
+        parts.map(|names| self.with_experiments(names.to_vec())).collect()
     }
 
     /// Returns true if the runs have fault steps, written or generated.

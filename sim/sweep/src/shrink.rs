@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
 use squall_explore::shrink::{
-    CheckFailure, RunId, RunRequest, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario,
+    CheckFailure, RunId, RunRequest, ShrinkStatistics, Shrinker, ShrunkScenario,
 };
 use squall_record::{ActivityExcerpt, RunRecord, Verdict, micros};
 use squall_runner::RunError;
@@ -37,19 +37,18 @@ pub fn run_once(
     Ok(RunResult::of_child(testbed, ended).1)
 }
 
-/// Shrinks `scenario`, whose run had the result `first`, and leaves enough time for one more run.
+/// Runs a new search, whose original run had the result `first`, and leaves enough time for one more run.
 /// Returns the smallest scenario, its result, and the reason if the search was stopped.
 pub fn search(
     executor: &Executor,
     testbed: &Testbed,
-    (scenario, first): (&Scenario, &RunResult),
-    goal: ShrinkGoal<'_>,
+    mut shrinker: Shrinker<'_>,
+    first: &RunResult,
     mut on_progress: impl FnMut(&ShrinkStatistics),
 ) -> (ShrunkScenario, RunResult, Option<Stop>) {
-    let mut shrinker = Shrinker::new(scenario, goal);
     let mut results = BTreeMap::from([(RunId::ORIGINAL, first.clone())]);
     let mut cache = RunCache::default();
-    cache.insert(scenario, first);
+    cache.insert(&shrinker.best().scenario, first);
     let mut pool = executor.pool(|request: &RunRequest, _| {
         // A candidate that cannot be planned counts as not failing.
         let run = testbed.plan_scenario(Scenario::clone(&request.scenario));

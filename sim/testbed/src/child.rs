@@ -98,7 +98,7 @@ pub struct ForkError {
 }
 
 /// Runs `work` in a child process, and returns its result or the reason why it has none. Calls
-/// `on_event` with each progress message, and with `None` at least twice per second.
+/// `on_event` with each progress message, and with `None` after 500 ms without one.
 pub fn run<T: Serialize + DeserializeOwned>(
     settings: ChildSettings,
     work: impl Fn(Reporter) -> T,

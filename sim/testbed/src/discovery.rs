@@ -1,18 +1,21 @@
 //! The default scenario of a project: runs discovery in a child process.
 
+use std::collections::BTreeMap;
+
 use squall_discovery::{Discovery, DiscoveryOutcome, StartupRace};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
+use xxhash_rust::xxh3::xxh3_128;
 
-use crate::child::Progress;
+use crate::child::{Progress, Reporter};
 use crate::examples::credentials;
-use crate::{OpenError, Project, preliminary, project};
+use crate::{OpenError, Project, fingerprint, preliminary, project};
 
 /// A system, and the requests that work against it.
 pub struct DefaultScenario {
     plan: ScenarioPlan,
-    discovery: Discovery,
+    pub(crate) discovery: Discovery,
 }
 
 impl DefaultScenario {
@@ -70,19 +73,21 @@ pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
     }
 }
 
+/// Runs discovery unless its result is cached, and prints the requests that failed.
 fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenError> {
-    let status = "starting the system";
-    preliminary::run(&*project.frontend, status, |reporter| {
-        let variables = plan.client_variables(&plan.inputs.directory);
-        let examples = &project.examples.examples;
+    let variables = plan.client_variables(&plan.inputs.directory);
+    let examples = &project.examples.examples;
+    let credentials = credentials(&examples.requests);
+
+    let simulate = |reporter: Reporter| {
         let mut outcome = squall_discovery::discover(
             plan,
-            variables,
+            variables.clone(),
             examples.clone(),
             squall_service::exec,
             move |percent, activity| reporter.send(&Progress::Activity(percent, activity.into())),
         )?;
-        match (credentials(&examples.requests), &mut outcome) {
+        match (&credentials, &mut outcome) {
             (Some(secrets), DiscoveryOutcome::NoWorkingRequest(record)) => {
                 secrets.mask(&mut **record)
             }
@@ -90,16 +95,35 @@ fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenE
             (None, _) => {}
         }
         Ok(outcome)
-    })
-    .inspect(|outcome| {
-        if let DiscoveryOutcome::Found(found) = outcome {
-            for text in &found.evidence {
-                project.frontend.print(&format!("warning: a request fails without faults: {text}"));
-            }
-        }
-    })
-    .map_err(|error| {
+    };
+
+    // The result contains the credentials of the examples.
+    let is_cached = project.is_from_files && credentials.is_none();
+    let key = is_cached.then(|| cache_key(plan, project, &variables)).flatten();
+    let is_reusable = |it: &DiscoveryOutcome| matches!(it, DiscoveryOutcome::Found(it) if it.unsupported.is_empty());
+    let outcome = preliminary::cached("discovery", key, is_reusable, || {
+        preliminary::run(&*project.frontend, "starting the system", simulate)
+    });
+
+    let outcome = outcome.map_err(|error| {
         let error = plan.secrets.masked(&error);
         OpenError::Simulator(format!("the run that looks for working requests failed: {error}"))
-    })
+    })?;
+    if let DiscoveryOutcome::Found(found) = &outcome {
+        for text in &found.evidence {
+            project.frontend.print(&format!("warning: a request fails without faults: {text}"));
+        }
+    }
+    Ok(outcome)
+}
+
+fn cache_key(
+    plan: &ScenarioPlan,
+    project: &Project,
+    variables: &BTreeMap<String, String>,
+) -> Option<u128> {
+    let mut plan = plan.clone();
+    project.examples.add_inputs(&mut plan);
+    let requests = Vec::from_iter(project.selection.requests.iter().map(|it| &it.value));
+    Some(fingerprint::digest(&plan)? ^ xxh3_128(format!("{requests:?} {variables:?}").as_bytes()))
 }

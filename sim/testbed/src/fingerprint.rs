@@ -15,7 +15,7 @@ use squall_image::ImageStore;
 use squall_platform_simulated::{GuestInputs, MountCache, machine_fingerprint, with_versions};
 use squall_record::Implementation;
 use squall_record::untrusted::one_line;
-use squall_scenario::ScenarioPlan;
+use squall_scenario::{PlannedSystem, ScenarioPlan};
 
 use digest::FileDetails;
 pub(crate) use digest::digest;
@@ -26,6 +26,9 @@ pub type Fingerprint = BTreeMap<String, String>;
 
 /// The value of an entry whose contents are not in the fingerprint.
 pub const NOT_HASHED: &str = "not hashed";
+
+/// The entry with the name of a Compose project, which is part of the names of its containers.
+pub const PROJECT_NAME: &str = "project name";
 
 /// The prefixes of the names whose values are hashes.
 const HASHED: [&str; 6] = ["directory ", "file ", "image ", "program ", "rendered ", "variable "];
@@ -48,6 +51,9 @@ fn collect(plan: &ScenarioPlan, squall_version: &str) -> (Fingerprint, FileDetai
         ("Squall version".to_owned(), squall_version.to_owned()),
         ("architecture".to_owned(), std::env::consts::ARCH.to_owned()),
     ]);
+    if let PlannedSystem::Compose(compose) = &plan.cluster {
+        fingerprint.insert(PROJECT_NAME.to_owned(), compose.project.clone());
+    }
     let containers = with_versions(&plan.outline.containers);
     for container in &containers {
         let (implementation, program) = (container.implementation, &container.program);

@@ -16,6 +16,7 @@
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed on any platform, and its verdict |
 //! | `controls` | runs each control of a scenario at most once |
+//! | [`finding`] | the saved findings, and the failures that they accept |
 //! | `platform` | Docker or a Kubernetes cluster |
 //! | [`child`] | child processes with time and memory limits |
 //! | `preliminary` | executes discovery and the baseline, and caches their results |
@@ -31,6 +32,7 @@ pub mod child;
 mod controls;
 mod discovery;
 mod examples;
+pub mod finding;
 pub mod fingerprint;
 mod frontend;
 pub mod images;

@@ -8,7 +8,7 @@ use squall_runner::RunError;
 use squall_subprocess::cache::FileCache;
 
 use crate::Frontend;
-use crate::child::{self, Progress, Reporter};
+use crate::child::{self, ChildSettings, Progress, Reporter};
 
 /// Runs `simulate` in a child process. Returns its result, or the reason why it has none.
 pub(crate) fn run<T: Serialize + DeserializeOwned>(
@@ -17,7 +17,10 @@ pub(crate) fn run<T: Serialize + DeserializeOwned>(
     simulate: impl Fn(Reporter) -> Result<T, RunError>,
 ) -> Result<T, String> {
     let start = Instant::now();
+    // The result determines later runs, so it must not depend on lower limits.
     let mut settings = frontend.child_settings();
+    settings.real_time = settings.real_time.max(ChildSettings::DEFAULT.real_time);
+    settings.memory_bytes = settings.memory_bytes.max(ChildSettings::DEFAULT.memory_bytes);
     if let Some(deadline) = frontend.deadline() {
         settings.real_time = settings.real_time.min(deadline.saturating_duration_since(start));
     }

@@ -9,10 +9,11 @@ use squall_record::Selection;
 use squall_scenario::file::{
     ComposeSelection, ExecStep, ScenarioProgram, ServiceCommand, parse_command,
 };
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
+use squall_scenario::{PlannedSystem, ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
 use crate::controls::ControlCache;
 use crate::examples::ProjectExamples;
+use crate::finding::{self, FindingFile};
 use crate::{Frontend, OpenError, PlannedRun};
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
@@ -26,6 +27,9 @@ pub struct Project {
     /// True if the plan has no inputs other than those that a fingerprint covers.
     pub(crate) is_from_files: bool,
     pub(crate) controls: ControlCache,
+    pub(crate) findings: Arc<[FindingFile]>,
+    /// See [`squall_discovery::Discovery::has_expensive_start`].
+    pub(crate) has_expensive_start: bool,
 }
 
 /// What a user needs to give an example of a write.
@@ -51,8 +55,17 @@ impl Project {
         let mut programs = programs.clone();
         programs.view.get_or_insert_default();
         let programs = &programs;
-        let (scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
-        let project = Self::from_plan(plan(scenario, programs)?, selection, programs, frontend)?;
+        let (mut scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
+        let mut planned = plan(scenario.clone(), programs)?;
+        if let (PlannedSystem::Compose(compose), Some(name)) =
+            (&planned.cluster, &programs.project_name)
+            && compose.project != *name
+        {
+            scenario.system.environment.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
+            planned = plan(scenario, programs)?;
+        }
+
+        let project = Self::from_plan(planned, selection, programs, frontend)?;
         let project = Self { examples, is_from_files: true, ..project };
         if !selection.requests.is_empty() && !project.needs_discovery() {
             let error = Diagnostic::new(
@@ -63,6 +76,12 @@ impl Project {
                 .into());
         }
         Ok(project)
+    }
+
+    /// Reads the saved findings of a scenario file and of its `variant`.
+    #[must_use]
+    pub fn with_findings(self, file: &Path, variant: Option<&str>) -> Self {
+        Self { findings: finding::read(file, variant, &self).into(), ..self }
     }
 
     /// Creates a project from a plan that was made with `programs`. Only `selection.explore` still
@@ -88,6 +107,8 @@ impl Project {
             examples: Arc::default(),
             is_from_files: false,
             controls: ControlCache::new(),
+            findings: Arc::default(),
+            has_expensive_start: false,
         })
     }
 
@@ -101,7 +122,7 @@ impl Project {
         self.examples.add_inputs(&mut plan);
         let project =
             Self::from_plan(plan, &self.selection, &self.programs, self.frontend.clone())?;
-        Ok(Self { is_from_files: self.is_from_files, ..project })
+        Ok(Self { generator: project.generator, controls: project.controls, ..self.clone() })
     }
 
     /// Generates faults from each seed if any phase has an `explore` budget.
@@ -133,7 +154,8 @@ impl Project {
 
     /// Returns a run whose controls are derived from its own plan.
     pub(crate) fn run(&self, plan: ScenarioPlan, seed: u64) -> PlannedRun {
-        PlannedRun { plan, seed, control_source: None, controls: self.controls.clone() }
+        let (controls, findings) = (self.controls.clone(), self.findings.clone());
+        PlannedRun { plan, seed, control_source: None, controls, findings }
     }
 
     /// Fails if the system has guests, and the local machine denies their sandbox.

@@ -8,12 +8,13 @@ use squall_explore::BASELINE_SEED;
 #[cfg(feature = "inspect")]
 use squall_inspect::{Inspection, InspectionRequest};
 use squall_platform_simulated::{self as simulated, ShellSession};
-use squall_record::{RequestTrace, RunRecord, ValueTrace};
+use squall_record::{Experiment, RequestTrace, RunRecord, Summary, Verdict};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 use squall_service::exec;
 
 use crate::controls::ControlCache;
+use crate::finding::{FindingFile, accepted_failures};
 use crate::{PlatformError, RealPlatform};
 
 /// The plan of one seed, with its generated commands and faults.
@@ -27,19 +28,18 @@ pub struct PlannedRun {
     /// The plan from which the controls are derived, if that is not `plan`. All seeds share it.
     pub(crate) control_source: Option<Arc<ScenarioPlan>>,
     pub(crate) controls: ControlCache,
+    pub(crate) findings: Arc<[FindingFile]>,
 }
 
 impl PlannedRun {
-    /// Creates a run whose controls are derived from its own plan.
-    pub fn new(plan: ScenarioPlan, seed: u64) -> Self {
-        let control_source = Some(Arc::new(plan.clone()));
-        Self { plan, seed, control_source, controls: ControlCache::new() }
-    }
-
-    /// Returns the run of another seed of the same scenario, which shares the controls of this one.
+    /// Returns this run with a plan for a real platform, and the controls of `source` on that platform.
     #[must_use]
-    pub fn with_plan(&self, plan: ScenarioPlan, seed: u64) -> Self {
-        Self { plan, seed, ..self.clone() }
+    pub fn with_real_plan(self, plan: ScenarioPlan, source: Option<&Self>) -> Self {
+        let Some(source) = source else {
+            let control_source = Some(Arc::new(plan.clone()));
+            return Self { plan, control_source, controls: ControlCache::new(), ..self };
+        };
+        Self { plan, seed: self.seed, ..source.clone() }
     }
 
     /// Simulates the run, and returns its complete record with secrets masked.
@@ -111,9 +111,12 @@ impl PlannedRun {
         squall_inspect::trace_requests(&self.plan, exec, record, requests)
     }
 
-    /// Repeats the run to trace the lost and duplicated values in its `record`, if there are any.
-    pub fn trace_values(&self, record: &RunRecord) -> Result<Vec<ValueTrace>, RunError> {
-        squall_inspect::trace_values(&self.plan, exec, record)
+    /// Repeats the run to add the traces of the lost and duplicated values in its `record`, if it has
+    /// any, and again for these requests.
+    pub fn add_traces(&self, record: &mut RunRecord, requests: Vec<usize>) -> Result<(), RunError> {
+        record.value_traces = squall_inspect::trace_values(&self.plan, exec, record)?;
+        record.request_traces = self.trace_requests(record, requests)?;
+        Ok(())
     }
 
     /// Adds the verdict to a record, and masks it. `run` executes a control on the same platform.
@@ -123,7 +126,40 @@ impl PlannedRun {
         progress: &dyn ProgressListener,
         run: impl Fn(&ScenarioPlan, &RunOptions) -> Result<RunRecord, E>,
     ) -> Result<RunRecord, E> {
-        verdict::apply(&self.plan.rules(), &mut record, |control| {
+        let undecided = record.summary.clone();
+        self.decide(&self.plan, &mut record, progress, &run)?;
+
+        let accepted = accepted_failures(&self.findings, &self.plan, &record.summary, |plan| {
+            let mut control = run(&plan, &self.options())?;
+            self.decide(&plan, &mut control, &(), &run).map(|()| control.summary)
+        })?;
+        if !accepted.is_empty() {
+            let failed = std::mem::replace(&mut record.summary, undecided).experiments.pop();
+            record.summary.accept(accepted);
+            self.decide(&self.plan, &mut record, progress, &run)?;
+
+            let Summary { verdict, experiments, .. } = &mut record.summary;
+            let failed =
+                failed.filter(|it| it.verdict == Verdict::Failed && *verdict != it.verdict);
+            if let Some((last, failed)) = experiments.last_mut().zip(failed) {
+                *last = Experiment { verdict: Verdict::Passed, is_accepted: true, ..failed };
+            }
+        }
+
+        self.plan.secrets.mask(&mut record);
+        self.plan.add_unmet_commands(&mut record.summary);
+        Ok(record)
+    }
+
+    /// Adds the verdict to the record of `plan`, which has the controls of this run.
+    fn decide<E>(
+        &self,
+        plan: &ScenarioPlan,
+        record: &mut RunRecord,
+        progress: &dyn ProgressListener,
+        run: impl Fn(&ScenarioPlan, &RunOptions) -> Result<RunRecord, E>,
+    ) -> Result<(), E> {
+        verdict::apply(&plan.rules(), record, |control| {
             let mut plan = self.control_source.as_deref().unwrap_or(&self.plan).control(control);
             plan.workloads.clone_from(&self.plan.workloads);
             self.controls.get_or_run(&plan.scenario, || {
@@ -131,10 +167,7 @@ impl PlannedRun {
                 let options = RunOptions { seed: BASELINE_SEED, ..RunOptions::default() };
                 Ok(ControlResult::new(&plan.rules(), &run(&plan, &options)?))
             })
-        })?;
-        self.plan.secrets.mask(&mut record);
-        self.plan.add_unmet_commands(&mut record.summary);
-        Ok(record)
+        })
     }
 }
 

@@ -12,6 +12,7 @@ use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::controls::ControlCache;
 use crate::examples::credentials;
+use crate::finding::FindingFile;
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
 use crate::{
@@ -52,6 +53,7 @@ impl Testbed {
     pub fn open_unchecked(mut project: Project) -> Result<Self, OpenError> {
         if let Some(default) = DefaultScenario::discover(&project)? {
             project = project.with_scenario(default.scenario(&project, true)?)?;
+            project.has_expensive_start = default.discovery.has_expensive_start;
         }
         if project.generator.needs_baseline(&project.selection) {
             project.check_sandbox()?;
@@ -131,6 +133,8 @@ impl Testbed {
                 examples: Arc::default(),
                 is_from_files: false,
                 controls: ControlCache::new(),
+                findings: Arc::default(),
+                has_expensive_start: false,
             })
         };
         let (mut scenario, _) = read_scenario(file, selection, &registry, &*frontend)?;
@@ -169,7 +173,7 @@ impl Testbed {
                 ),
             }
         }
-        Ok(Self(project))
+        Ok(Self(project.with_findings(file, selection.variant.as_deref())))
     }
 
     /// Returns the run of a seed, by default of [`Self::default_seed`].
@@ -238,9 +242,21 @@ impl Testbed {
         self.0.request_hint()
     }
 
-    /// Returns true if the scenario may contain credentials from the examples of `--request`.
-    pub fn has_example_credentials(&self) -> bool {
+    pub fn findings(&self) -> &[FindingFile] {
+        &self.0.findings
+    }
+
+    /// Returns true if discovery has found the system expensive to start.
+    pub fn has_expensive_start(&self) -> bool {
+        self.0.has_expensive_start
+    }
+
+    /// Returns true if `--request`, `--setup` or `--test` has put a credential into the scenario.
+    pub fn has_credential_in_options(&self) -> bool {
+        let Selection { requests, setup, test, .. } = &self.0.selection;
         credentials(&self.0.examples.examples.requests).is_some()
+            || requests.iter().any(|it| it.masked != it.value)
+            || setup.iter().chain(test).any(|it| self.base().secrets.masked(it) != *it)
     }
 
     /// Returns true if any phase has an `explore` budget.

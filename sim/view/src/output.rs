@@ -38,6 +38,8 @@ impl OutputFormat {
     /// `squall run --format json`.
     pub const SUMMARY: Self =
         Self::new("{\n  \"scenario\": ", &["\"verdict\": ", "\"trace_hash\": "]);
+    pub const EXPERIMENT_SET: Self =
+        Self::new("{\n  \"scenario\": ", &["\"verdict\": ", "\"experiments\": ["]);
     pub const SWEEP_RESULTS: Self =
         Self::new("{\"scenario\":", &[",\"file\":", ",\"seed\":", ",\"verdict\":"]);
     /// An event trace, whose first event is from the root task's host.
@@ -95,6 +97,7 @@ pub(crate) fn is_output(entry: &DirEntry) -> bool {
     let formats = [
         OutputFormat::RECORD,
         OutputFormat::SUMMARY,
+        OutputFormat::EXPERIMENT_SET,
         OutputFormat::SWEEP_RESULTS,
         OutputFormat::TRACE,
         OutputFormat::HTML,

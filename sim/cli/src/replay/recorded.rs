@@ -57,7 +57,14 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
     if summary.platform != PlatformKind::Simulation {
         return Err(format!("a run {} cannot be replayed", summary.platform));
     }
-    let replay = origin.replay.ok_or("the record does not name its scenario file")?;
+    let replay = origin.replay.ok_or_else(|| match origin.test {
+        Some(test) => format!(
+            "this run needs the code of its Rust test\n  help: `squall report RECORD` explains it, and this \
+             command repeats and shrinks it, and prints its logs:\n    SQUALL_LOGS=1 {}",
+            one_line(&test.to_string(), TEXT_CHARS_MAX)
+        ),
+        None => "the record does not name its scenario file".to_owned(),
+    })?;
     if let Some(option) = replay.run_options.first() {
         let option = one_line(option, TEXT_CHARS_MAX);
         return Err(format!("a replay does not take the option `{option}` from a record"));

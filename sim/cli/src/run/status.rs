@@ -46,12 +46,14 @@ impl StatusLine {
         stages.push("running a control without faults".to_owned());
         // Real platforms print messages of their own, which a redrawn line would garble.
         let redraws = platform == PlatformKind::Simulation && io::stderr().is_terminal();
-        Self::spawn(stages, redraws)
-    }
 
-    /// Starts to show a fixed text with the elapsed time.
-    pub(crate) fn with_text(text: &str) -> Self {
-        Self::spawn(vec![text.to_owned()], io::stderr().is_terminal())
+        let (sender, receiver) = mpsc::channel();
+        let stages = Arc::new(Mutex::new(stages.into()));
+        let shown = stages.clone();
+        let thread = thread::Builder::new().spawn(move || show(&shown, &receiver, redraws));
+        // The run does not depend on the status line.
+        let thread = Mutex::new(thread.ok().map(|thread| (sender, thread)));
+        Self { thread, stages, failures: Mutex::default() }
     }
 
     /// Stops the updates and erases the line.
@@ -68,17 +70,6 @@ impl StatusLine {
         self.finish();
         let failures = self.failures.lock().concat();
         format!("{failures}interrupted, without a verdict ({})", self.stages.lock()[0])
-    }
-
-    /// `stages` must not be empty.
-    fn spawn(stages: Vec<String>, redraws: bool) -> Self {
-        let (sender, receiver) = mpsc::channel();
-        let stages = Arc::new(Mutex::new(stages.into()));
-        let shown = stages.clone();
-        let thread = thread::Builder::new().spawn(move || show(&shown, &receiver, redraws));
-        // The run does not depend on the status line.
-        let thread = Mutex::new(thread.ok().map(|thread| (sender, thread)));
-        Self { thread, stages, failures: Mutex::default() }
     }
 
     fn advance(&self) {

@@ -1,152 +1,155 @@
 //! Writes the output file of `squall shrink`, and reports whether it replays.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use squall_explore::shrink::ShrunkScenario;
 use squall_record::{Selection, Signature, Verdict};
 use squall_scenario::file::write::write;
-use squall_scenario::file::{Located, SavedFinding, relocate};
+use squall_scenario::file::{Located, relocate};
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_sweep::Stop;
+use squall_sweep::finding::{self, Destination};
 use squall_sweep::shrink::RunResult;
-use squall_view::output::OutputFormat;
+use squall_view::output::{OutputFormat, findings_owner};
 
-use super::INTERRUPTED;
+use super::Shrink;
 use crate::args::ShrinkArgs;
 use crate::context::Context;
 use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::{files, origin};
 
 /// The output file.
-pub(super) struct ShrunkFile<'a> {
-    args: &'a ShrinkArgs,
+pub(super) struct ShrunkFile {
     pub(super) path: PathBuf,
+    pub(super) scenario: Scenario,
     /// The command line that runs the file.
     command: String,
     /// The context with the permissions of `command`.
     context: Context,
 }
 
-/// The contents of the output file, with paths relative to the input.
-pub(super) struct FileContents {
-    header: String,
-    pub(super) scenario: Scenario,
+/// Selects the path, and checks that it may be written. The default is `a/b-shrunk.yaml` for `a/b.yaml`,
+/// or `a/b-c-shrunk.yaml` for its variant `c`.
+pub(super) fn path(args: &ShrinkArgs) -> Result<PathBuf, CommandExit> {
+    let input = &args.run.file.path;
+    let stem = input.file_stem().unwrap_or_default().to_string_lossy();
+    let variant = args.run.selection.variant.iter().map(|name| format!("-{name}"));
+    // The name may come from a record, so it must not select a directory.
+    let variant = String::from_iter(variant).replace(|c: char| c == '/' || c.is_control(), "-");
+    // A second file in the findings directory would be a second finding.
+    let directory = input.parent().unwrap_or(input);
+    let default =
+        findings_owner(directory).unwrap_or(directory).join(format!("{stem}{variant}-shrunk.yaml"));
+    let path = args.output.clone().unwrap_or(default);
+
+    files::check(&path, OutputFormat::SHRUNK_SCENARIO)?;
+    match path.metadata() {
+        Ok(file) if !file.is_file() => {
+            Err(bad_input(format_args!("{}: not a file", path.display())))
+        }
+        Ok(file) if file.len() > 0 && !args.force => Err(files::already_exists(&path)),
+        _ => Ok(path),
+    }
 }
 
-impl<'a> ShrunkFile<'a> {
-    /// Selects the path, and checks that it can be written.
-    pub(super) fn new(args: &'a ShrinkArgs, context: &Context) -> Result<Self, CommandExit> {
-        let path = args.output.clone().unwrap_or_else(|| default_output(args));
-        files::check(&path, OutputFormat::SHRUNK_SCENARIO)?;
-        let command = context.saved_scenario_command(&args.run.file.path, &path);
-        let mut context = context.clone();
-        context
-            .programs
-            .permissions
-            .paths
-            .extend(relocate::required_permission(&args.run.file.path, &path));
-        Ok(Self { args, path, command, context })
+/// Checks that the scenario's files can be found from the directory of `path`.
+pub(super) fn check_paths(
+    scenario: &Scenario,
+    path: &Path,
+    context: &Context,
+) -> Result<(), CommandExit> {
+    let input = Path::new(&*scenario.file);
+    if path.parent() == input.parent() {
+        return Ok(());
     }
 
-    /// Checks that the scenario's files can be found from the output directory.
-    pub(super) fn check_paths(&self, scenario: &Scenario) -> Result<(), CommandExit> {
-        if self.path.parent() == self.args.run.file.path.parent() {
-            return Ok(());
-        }
-        let (shown, text) = (self.path.display().to_string(), self.text(scenario.clone(), ""));
-        Scenario::read_as(shown.as_str().into(), &text, None, &self.context.programs.invariants)
-            .and_then(|scenario| {
-                ScenarioPlan::new(
-                    scenario,
-                    self.path.parent().unwrap_or(Path::new("")),
-                    &self.context.programs,
-                )
-            })
-            .map(drop)
-            .map_err(|errors| {
-                bad_input(format_args!(
-                    "{shown}: the scenario cannot run from this directory: {errors}\n  help: omit \
-                     `--output`, or choose a path next to {}",
-                    self.args.run.file.path.display()
-                ))
-            })
-    }
+    let (shown, programs) =
+        (path.display().to_string(), with_permissions(context, input, path).programs);
+    let mut relocated = scenario.clone();
+    relocate::relocate(&mut relocated, input, path);
+    Scenario::read_as(shown.as_str().into(), &write(&relocated, ""), None, &programs.invariants)
+        .and_then(|read| ScenarioPlan::new(read, path.parent().unwrap_or(Path::new("")), &programs))
+        .map(drop)
+        .map_err(|errors| {
+            bad_input(format_args!(
+                "{shown}: the scenario cannot run from this directory: {errors}\n  help: omit \
+                 `--output`, or choose a path next to {}",
+                input.display()
+            ))
+        })
+}
 
-    /// Returns the contents for a shrunk scenario, which had the failure `goal` in `result`. `seed` is
-    /// the original seed.
-    pub(super) fn contents(
-        &self,
+impl Shrink<'_> {
+    /// Writes a shrunk scenario, which had the failure `goal` in `result`.
+    pub(super) fn save(
+        &mut self,
         shrunk: &ShrunkScenario,
         goal: &Signature,
-        seed: u64,
         result: &RunResult,
-        finding: &SavedFinding,
-    ) -> FileContents {
-        let (run, check) = (&self.args.run, &goal.check);
-        let (statistics, trace_hash) = (&shrunk.statistics, &result.trace_hash);
-        let mut scenario = shrunk.scenario.clone();
+    ) -> Result<ShrunkFile, CommandExit> {
+        let (source, context) = (self.source, self.context);
+        let input = Path::new(&source.file);
+        let ShrunkScenario { statistics, .. } = shrunk;
+        let mut comment = format!(
+            "Failed check: {}\nBefore: {}\nAfter {} runs: {}",
+            goal.check, statistics.size_before, statistics.runs, statistics.size,
+        );
+        if let Destination::Replace(path) = &self.destination {
+            comment += &format!("\nReplay: {}", context.saved_scenario_command(input, path));
+        }
+        comment += &format!("\nTrace when this was written: {}", result.trace_hash);
+        if !result.holders.is_empty() {
+            comment += &format!("\nIn that run: {}", result.holders.join(", "));
+        }
+
+        let replay = context.invocation.replay(input, &source.selection, Some(self.run.seed));
+        let command = replay.shrink_command(self.failure.failure.as_deref());
+        let scenario = self.scenario(shrunk.scenario.clone(), goal, result);
+        let saved = finding::save(source, scenario, (&command, &comment), &self.destination);
+        let (path, scenario) = saved.map_err(|why| bad_input(format_args!("not saved: {why}")))?;
+
+        self.destination = Destination::Replace(path.clone());
+        let command = context.saved_scenario_command(input, &path);
+        Ok(ShrunkFile { context: with_permissions(context, input, &path), path, scenario, command })
+    }
+
+    /// Adds the keys that describe the failure.
+    fn scenario(&self, mut scenario: Scenario, goal: &Signature, result: &RunResult) -> Scenario {
+        let (seed, variant) = (self.run.seed, self.source.selection.variant.as_deref());
+        scenario.file.clone_from(&self.run.plan.scenario.file);
         scenario.description =
-            Some(format!("Shrunk from {} at seed {seed}: {check} fails.", scenario.name));
-        scenario.name =
-            origin::file_stem(&scenario.name, run.selection.variant.as_deref()) + "-shrunk";
+            Some(format!("Shrunk from {} at seed {seed}: {} fails.", scenario.name, goal.check));
+        scenario.name = origin::file_stem(&scenario.name, variant) + "-shrunk";
         scenario.verdict = Verdict::Failed;
         // With this key, a sweep reports a run without faults as having no effect.
         let has_faults = scenario.steps().any(|step| step.action.is_fault());
         scenario.allow_ineffective_faults &= has_faults;
         // A simulator error is not a check, so it is neither a finding nor an expected failure.
-        scenario.finding = (!trace_hash.is_empty()).then(|| finding.clone());
-        let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
+        if result.trace_hash.is_empty() {
+            return scenario;
+        }
+
         // The goal may have `*` in place of an id.
         let name = goal.to_string();
-        let fails =
-            checked.map(|one| if one.signature.is_named(&name) { goal } else { &one.signature });
-        scenario.expected_failures =
-            fails.map(|it| Located { line: 0, value: it.to_string() }).collect();
-        let selected = self.args.failure.failure.as_deref();
-        let mut header = format!(
-            "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
-             Replay: {}\nTrace when this was written: {trace_hash}",
-            run.replay(&self.context.invocation, Some(seed)).shrink_command(selected),
-            statistics.size_before,
-            statistics.runs,
-            statistics.size,
-            self.command,
-        );
-        if !result.holders.is_empty() {
-            header += &format!("\nIn that run: {}", result.holders.join(", "));
-        }
-        FileContents { header, scenario }
-    }
+        let failures = result.failures.iter().map(|one| &one.signature);
+        let failures =
+            failures.map(|it| if it.is_named(&name) { name.clone() } else { it.to_string() });
+        scenario.expected_failures = failures.map(Located::from).collect();
 
-    pub(super) fn write(&self, contents: &FileContents) -> Result<(), CommandExit> {
-        let text = self.text(contents.scenario.clone(), &contents.header);
-        files::write(&self.path, |out| out.write_all(text.as_bytes()))
+        let original = self.run.plan.scenario.finding.clone();
+        let original = original.filter(|it| goal.matches_text(&it.signature));
+        scenario.finding =
+            original.or_else(|| Some(finding::describe(self.source, &scenario, name)));
+        scenario
     }
+}
 
+impl ShrunkFile {
     /// Runs the file as `squall run` does.
     pub(super) fn replay(&self) -> RunResult {
         self.context
             .simulated(&self.path, &Selection::default())
             .and_then(|testbed| Ok(testbed.plan(None)?))
             .map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
-    }
-
-    pub(super) fn report_verified(&self, result: &RunResult) {
-        let trace_hash = &result.trace_hash;
-        self.print(
-            &format!("fails in the same way, replayed to the same trace {trace_hash}"),
-            result,
-        );
-    }
-
-    pub(super) fn report_unverified(
-        &self,
-        stop: Stop,
-        result: &RunResult,
-    ) -> Result<(), CommandExit> {
-        self.print(&format!("written, but not replayed because {stop}"), result);
-        if stop == Stop::Interrupt { Err(INTERRUPTED) } else { Ok(()) }
     }
 
     pub(super) fn report_different(&self, expected: &RunResult, actual: &RunResult) -> CommandExit {
@@ -160,7 +163,7 @@ impl<'a> ShrunkFile<'a> {
         CommandExit::SimulatorError
     }
 
-    fn print(&self, status: &str, result: &RunResult) {
+    pub(super) fn print(&self, status: &str, result: &RunResult) {
         let activity = squall_report::activity::text(&result.activity);
         if !activity.is_empty() {
             print_stderr(format_args!("activity of the targets:\n{}", activity.trim_end()));
@@ -168,20 +171,11 @@ impl<'a> ShrunkFile<'a> {
         let replay = squall_report::replay::checked(self.command.clone(), Some(&result.trace_hash));
         print_stderr(format_args!("{}: {status}\n  replay: {replay}", self.path.display()));
     }
-
-    fn text(&self, mut scenario: Scenario, comment: &str) -> String {
-        relocate::relocate(&mut scenario, &self.args.run.file.path, &self.path);
-        write(&scenario, comment)
-    }
 }
 
-/// Returns the default output path: `a/b-shrunk.yaml` for `a/b.yaml`, or `a/b-c-shrunk.yaml` for
-/// its variant `c`.
-fn default_output(args: &ShrinkArgs) -> PathBuf {
-    let stem = args.run.file.path.file_stem().unwrap_or_default().to_string_lossy();
-    let variant = args.run.selection.variant.iter().map(|name| format!("-{name}"));
-    // The name may come from a record, so it must not select a directory.
-    let variant = String::from_iter(variant).replace(|c: char| c == '/' || c.is_control(), "-");
-    let name = format!("{stem}{variant}-shrunk.yaml");
-    args.run.file.path.with_file_name(name)
+/// Returns the context in which the file `to` can use the project of `from`.
+fn with_permissions(context: &Context, from: &Path, to: &Path) -> Context {
+    let mut context = context.clone();
+    context.programs.permissions.paths.extend(relocate::required_permission(from, to));
+    context
 }

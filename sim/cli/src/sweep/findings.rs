@@ -1,235 +1,194 @@
 //! Tries the saved findings before a sweep, and shrinks and saves the new ones after it.
 //!
-//! Out of scope: selecting the trials and deciding the status (`squall_sweep::finding`).
+//! Out of scope: the trials and the status (`squall_sweep::finding`).
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use squall_container::ProjectBoundary;
+use squall_record::Signature;
 use squall_record::sweep::{
-    DistinctFailure, FailureCounts, FindingStatus, SweepOutcome, SweepSummary, TrackedFinding,
+    DistinctFailure, FailureCounts, FindingStatus, SweepOutcome, SweepSummary, SweepVerdict,
+    TrackedFinding,
 };
-use squall_record::{Selection, Signature};
-use squall_scenario::Scenario;
-use squall_sweep::finding::{Finding, TrialTally};
-use squall_sweep::{SweepGrid, SweepScenario};
-use squall_view::output::FINDINGS;
+use squall_sweep::finding::{Destination, Finding, TrialTally};
+use squall_sweep::{Executor, SweepGrid, SweepScenario};
 
 use super::args::SweepArgs;
-use crate::args::{FailureArg, SHRINK_RUNS, SHRINK_TIME, SelectedRun, ShrinkArgs};
+use crate::args::{FailureArg, SHRINK_RUNS, SHRINK_TIME};
 use crate::context::Context;
-use crate::exit::{CommandExit, bad_input, print_stderr, reject_input, stopped};
-use crate::scenarios::{self, ResolvedFile};
-use crate::{origin, shrink};
+use crate::exit::{CommandExit, print_stderr, reject_input, stopped};
+use crate::origin;
+use crate::shrink::{self, Shrink, Shrunk};
 
 /// The limit of the trials that measure a failure rate, unless the sweep has more seeds.
 const MEASURED_RUNS: u64 = 200;
 
-/// The saved findings of a sweep's scenarios.
-pub(super) struct SweepFindings {
-    /// A finding has no trials if another shard runs them.
-    saved: Vec<(Finding, Option<TrialTally>)>,
-}
+/// The saved findings of a sweep's scenarios. A finding has no trials if it is accepted, or if another
+/// shard runs them.
+pub(super) struct SweepFindings(Vec<(Finding, Option<TrialTally>)>);
 
 impl SweepFindings {
-    /// Reads the findings and runs their trials: for each, at most as many as the sweep has seeds.
-    /// `call_faults` has the scenario of each fault with `--each-call`.
+    /// Runs the trials of the findings, for at most half of the remaining time. Each has at most as many
+    /// as the sweep has seeds. `call_faults` has the scenario of each fault with `--each-call`.
     pub(super) fn try_saved(
         args: &SweepArgs,
         scenarios: &[SweepScenario],
         call_faults: &[SweepScenario],
         context: &Context,
     ) -> Result<Self, CommandExit> {
-        let seeds = args.seeds_or_default();
-        let is_first_shard = args.shard.run_range(&SweepGrid { scenarios: 1, seeds }).start == 0;
-        let runs_min = if args.each_call.is_some() { MEASURED_RUNS } else { 0 };
-        let executor = context.executor()?.with_share(0.5);
         let mut saved = Vec::new();
         for source in scenarios {
-            let file = Path::new(&source.file);
-            for (path, scenario) in read_all(file, context)? {
-                let source = Finding::measured_with(&scenario, call_faults).unwrap_or(source);
-                let finding =
-                    Finding::new(path, &scenario, source).map_err(context.reject(file))?;
-                let Some(finding) = finding else { continue };
-                let trials = is_first_shard.then(|| {
-                    print_stderr(format_args!("trying {}", finding.path.display()));
-                    finding.verify(&executor, seed_count(args).max(runs_min)).map_err(stopped)
-                });
-                saved.push((finding, trials.transpose()?));
+            for file in source.testbed.findings() {
+                let finding = Finding::new(file.clone(), source, call_faults);
+                saved.push((finding.map_err(context.reject(Path::new(&source.file)))?, None));
             }
         }
-        Ok(Self { saved })
+
+        let grid = SweepGrid { scenarios: 1, seeds: args.seeds_or_default() };
+        let is_first_shard = args.shard.run_range(&grid).start == 0;
+        let runs_max = if args.each_call.is_some() { MEASURED_RUNS } else { seed_count(args) };
+        let executor = context.executor()?.with_share(0.5);
+        for (finding, trials) in &mut saved {
+            if is_first_shard && finding.file.saved.accepted.is_none() {
+                print_stderr(format_args!("trying {}", finding.file.path.display()));
+                *trials = Some(finding.verify(&executor, runs_max).map_err(stopped)?);
+            }
+        }
+        Ok(Self(saved))
     }
 
     /// Returns the first failed trial of each finding, unless `allow_failure` covers it.
     pub(super) fn failures(&self) -> impl Iterator<Item = &SweepOutcome> {
-        let all = self.saved.iter().filter_map(|(_, it)| it.as_ref()?.first_failure.as_ref());
+        let all = self.0.iter().filter_map(|(_, it)| it.as_ref()?.first_failure.as_ref());
         all.filter(|outcome| outcome.allow_failure.is_none())
     }
 
-    /// Returns the scenarios of the trials that have shifted steps.
-    pub(super) fn shifted_scenarios(&self) -> impl Iterator<Item = &SweepScenario> {
-        self.saved.iter().filter_map(|(finding, _)| finding.shifted.as_ref())
+    /// Returns the scenarios of the trials.
+    pub(super) fn scenarios(&self) -> impl Iterator<Item = &SweepScenario> {
+        self.0.iter().flat_map(|(finding, _)| finding.scenarios())
     }
 
     /// Returns the status of each saved finding, and of the new failures if there is a saved finding
     /// or `--shrink` will save them.
     pub(super) fn statuses(&self, args: &SweepArgs, summary: &SweepSummary) -> Vec<TrackedFinding> {
         let (mut all, no_trials) = (Vec::new(), TrialTally::default());
-        for (finding, trials) in &self.saved {
-            let status = finding.status(trials.as_ref().unwrap_or(&no_trials), summary);
+        for (finding, trials) in &self.0 {
+            // Only their trials distinguish findings that have the same signature.
+            let is_unique = |failure: &&DistinctFailure| self.matching(failure).count() == 1;
+            let failure = summary.failures.iter().filter(is_unique).find(|it| finding.is(it));
+            let row = finding.status(trials.as_ref().unwrap_or(&no_trials), summary, failure);
             // A shard without trials reports only evidence against a fix.
             if trials.is_some()
-                || status.status == FindingStatus::Ongoing
+                || row.status < FindingStatus::Unseen
                 || finding.changed_signature(&no_trials, summary).is_some()
             {
-                all.push(status);
+                all.push(row);
             }
         }
-        if args.shrink || !self.saved.is_empty() {
-            let new = summary.failures.iter().filter(|failure| self.find(failure).is_none());
+
+        if args.shrink || !self.0.is_empty() {
+            let new = summary.failures.iter().filter(|it| self.matching(it).next().is_none());
             all.extend(new.filter_map(|failure| unsaved(failure, summary)));
         }
         all.sort_by_key(|finding| finding.status);
         all
     }
 
-    /// Saves the new failures, and replaces the findings that still fail but have no valid failure
-    /// rate. Returns the updated findings of `summary`.
+    /// Saves the new failures, and measures the findings that still fail but lack a valid failure rate.
+    /// Returns the updated findings of `summary`.
     pub(super) fn save(
         &self,
-        args: &SweepArgs,
+        (args, context): (&SweepArgs, &Context),
+        scenarios: &[&SweepScenario],
         summary: &SweepSummary,
-        context: &Context,
     ) -> Vec<TrackedFinding> {
-        let mut all = summary.findings.clone();
-        for failure in &summary.failures {
-            let old = self.find(failure);
-            if old.is_some_and(|old| old.runs_to_verify().is_some()) {
-                continue;
-            }
-            match save(args, failure, old.map(|old| old.path.clone()), summary, context) {
-                Ok(Some(finding)) => {
-                    // With `*` in a signature, other findings can match too.
-                    let matching = all.iter_mut().filter(|tracked| tracked.is(failure));
-                    let tracked =
-                        matching.min_by_key(|tracked| tracked.signature != finding.saved.signature);
-                    if let Some(tracked) = tracked {
-                        let saved = finding.status(&TrialTally::default(), summary);
-                        *tracked = TrackedFinding { status: tracked.status, ..saved };
-                    }
+        let mut rows = summary.findings.clone();
+        let Ok(executor) = context.executor() else { return rows };
+
+        for (index, failure) in summary.failures.iter().enumerate() {
+            let executor = executor.with_share(1.0 / (summary.failures.len() - index) as f64);
+            let mut findings = Vec::from_iter(self.matching(failure).cloned());
+            let mut save = || {
+                if findings.is_empty() {
+                    findings.extend(shrink_failure(failure, scenarios, context, &executor)?);
                 }
-                Err(shrink::INTERRUPTED) => break,
-                // Errors have been printed, and do not change the verdict.
-                Ok(None) | Err(_) => {}
+                let (executor, runs_max) = (executor.within(SHRINK_TIME), seed_count(args));
+                findings.iter_mut().filter(|it| it.needs_rate()).try_for_each(|finding| {
+                    shrink::measure(
+                        finding,
+                        &executor,
+                        runs_max.max(MEASURED_RUNS),
+                        &summary.failures,
+                    )
+                })
+            };
+            // Errors have been printed, and do not change the verdict.
+            let _: Result<(), CommandExit> = save();
+
+            for finding in findings {
+                let saved = finding.status(&TrialTally::default(), summary, Some(failure));
+                let is_own = |row: &&mut TrackedFinding| {
+                    row.file == saved.file
+                        || (row.file.is_none() && row.signature == saved.signature)
+                };
+                if let Some(row) = rows.iter_mut().filter(|row| row.is(failure)).find(is_own) {
+                    (row.file, row.faults, row.before) = (saved.file, saved.faults, saved.before);
+                }
+            }
+            if executor.is_interrupted() {
+                break;
             }
         }
-        all
+        rows
     }
 
-    fn find(&self, failure: &DistinctFailure) -> Option<&Finding> {
-        self.saved.iter().map(|(finding, _)| finding).find(|finding| finding.is(failure))
+    fn matching(&self, failure: &DistinctFailure) -> impl Iterator<Item = &Finding> {
+        self.0.iter().map(|(finding, _)| finding).filter(|finding| finding.is(failure))
     }
 }
 
-/// Reads the findings next to a scenario file. Prints any error.
-fn read_all(file: &Path, context: &Context) -> Result<Vec<(PathBuf, Scenario)>, CommandExit> {
-    let (directory, mut all) = (file.with_file_name(FINDINGS), Vec::new());
-    if !directory.is_dir() {
-        return Ok(all);
-    }
-    for (path, _) in scenarios::find_in(&directory).map_err(reject_input)? {
-        let scenario = context.programs.open_scenario(&path, None).map_err(reject_input)?;
-        let source = scenario.finding.as_ref().map(|it| file.with_file_name(&it.source));
-        if source.is_none_or(|source| source != file && !source.exists()) {
-            let path = path.display();
-            print_stderr(format_args!(
-                "warning: {path} is not tried, because `finding.source` does not name an existing file"
-            ));
-        }
-        all.push((path, scenario));
-    }
-    Ok(all)
-}
-
-/// Shrinks a failure and saves it, by default in a new file. A simulator error has no signature, so
-/// it is saved next to its scenario and is not a finding.
-fn save(
-    args: &SweepArgs,
+/// Shrinks a failure and saves it in a new file, in at most half of the remaining time. Returns `None` if
+/// it is not a finding.
+fn shrink_failure(
     failure: &DistinctFailure,
-    path: Option<PathBuf>,
-    summary: &SweepSummary,
+    scenarios: &[&SweepScenario],
     context: &Context,
+    executor: &Executor,
 ) -> Result<Option<Finding>, CommandExit> {
-    let file = Path::new(&failure.file);
-    let path = match (path, &failure.signature) {
-        (Some(path), _) => path,
-        (None, Some(signature)) => new_path(file, signature)?,
-        (None, None) => {
-            let name = origin::file_stem(&failure.scenario, failure.selection.variant.as_deref());
-            file.with_file_name(format!("{name}-seed-{}-shrunk.yaml", failure.first_seed))
-        }
+    let is_source =
+        |it: &&&SweepScenario| (&it.file, &it.selection) == (&failure.file, &failure.selection);
+    let source = scenarios.iter().find(is_source);
+    let Some(source) = source.filter(|_| failure.verdict != SweepVerdict::Inconclusive) else {
+        return Ok(None);
     };
-    let shrinking = ShrinkArgs {
-        run: SelectedRun {
-            file: ResolvedFile { path: file.to_owned(), note: None },
-            // The result of a cluster's worker has only the masked examples.
-            selection: Selection {
-                requests: args.selection.requests.clone(),
-                ..failure.selection.clone()
-            },
-            seed: Some(failure.first_seed),
-            expected: None,
-        },
-        output: Some(path),
-        max_runs: SHRINK_RUNS,
-        execution: args.execution,
-        failure: FailureArg { failure: failure.signature.as_ref().map(Signature::to_string) },
+
+    let stem = origin::file_stem(&failure.scenario, failure.selection.variant.as_deref());
+    let destination = match &failure.signature {
+        Some(signature) => Destination::New(signature.short_name()),
+        None => Destination::NextToSource(format!("{stem}-seed-{}-shrunk", failure.first_seed)),
     };
     print_stderr(format_args!("shrinking: {}", failure.name));
-    let executor = context.executor()?;
-    let shrunk = shrink::minimize(&shrinking, context, &executor.within(SHRINK_TIME))?;
-    let Ok(saved) = shrunk else { return Ok(None) };
-    let runs_max = seed_count(args).max(MEASURED_RUNS);
-    saved.measure(&executor.within(SHRINK_TIME), runs_max, &summary.failures, context)
+    let shrink = Shrink {
+        context,
+        source,
+        run: source.testbed.plan(Some(failure.first_seed)).map_err(reject_input)?,
+        failure: &FailureArg { failure: failure.signature.as_ref().map(Signature::to_string) },
+        expected: None,
+        destination,
+        runs_max: SHRINK_RUNS,
+    };
+
+    let shrunk = shrink.run(&executor.with_share(0.5).within(SHRINK_TIME))?;
+    let Shrunk::Saved(Some(file), _) = shrunk else { return Ok(None) };
+    Finding::new(*file, source, &[]).map(Some).map_err(context.reject(Path::new(&source.file)))
 }
 
 fn seed_count(args: &SweepArgs) -> u64 {
     u64::try_from(args.seeds_or_default().count()).unwrap_or(u64::MAX)
 }
 
-/// Creates the findings directory of a scenario file. The error is a message for the user.
-pub(crate) fn directory(file: &Path) -> Result<PathBuf, String> {
-    let directory = file.with_file_name(FINDINGS);
-    ProjectBoundary::check_output(&directory)
-        .and_then(|()| std::fs::create_dir_all(&directory).map_err(|error| error.to_string()))
-        .map_err(|why| format!("{}: cannot create the directory: {why}", directory.display()))?;
-    Ok(directory)
-}
-
-/// Returns an unused path in the findings directory of a scenario file.
-fn new_path(file: &Path, signature: &Signature) -> Result<PathBuf, CommandExit> {
-    let (directory, name) = (directory(file).map_err(bad_input)?, signature.short_name());
-    // Several scenarios can have the same signature.
-    let (mut path, mut number) = (directory.join(format!("{name}.yaml")), 1);
-    while path.exists() {
-        number += 1;
-        path = directory.join(format!("{name}-{number}.yaml"));
-    }
-    Ok(path)
-}
-
 /// Returns `None` for a failure without a signature.
 fn unsaved(failure: &DistinctFailure, summary: &SweepSummary) -> Option<TrackedFinding> {
     let scenario = failure.label();
-    Some(TrackedFinding {
-        status: FindingStatus::New,
-        now: FailureCounts { failed: failure.runs, runs: summary.runs_of(&scenario) },
-        scenario,
-        signature: failure.signature.as_ref()?.to_string(),
-        before: FailureCounts::default(),
-        file: None,
-        faults: Vec::new(),
-        reason: None,
-    })
+    let now = FailureCounts { failed: failure.runs, runs: summary.runs_of(&scenario) };
+    Some(TrackedFinding::new(scenario, failure.signature.as_ref()?.to_string(), now))
 }

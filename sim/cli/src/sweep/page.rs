@@ -1,7 +1,6 @@
 //! `--html`: the HTML report of a sweep. Reruns some of the runs that did not pass, to trace their
 //! requests.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 
@@ -10,27 +9,25 @@ use squall_record::sweep::SweepOutcome;
 use squall_report::page::NamedRun;
 use squall_report::page::sweep::{self, SweepPage};
 use squall_report::sweep::SweepReport;
-use squall_sweep::{Ended, Stop, SweepScenario};
-use squall_testbed::child::ChildOutcome;
+use squall_sweep::{Ended, SweepScenario};
 
 use super::args::SweepArgs;
 use crate::context::Context;
-use crate::exit::{CommandExit, print_stderr, stopped};
+use crate::exit::{CommandExit, print_stderr};
 use crate::{files, origin};
 
-/// Writes the HTML report of a sweep from the outcomes that did not pass.
-pub(super) fn write(
-    file: &Path,
-    args: &SweepArgs,
+/// Returns the records of some runs, each with its index in `not_passed`. At the deadline or after an
+/// interrupt, returns those that have ended.
+pub(super) fn repeat(
     context: &Context,
     scenarios: &[&SweepScenario],
     report: SweepReport<'_>,
     not_passed: &[SweepOutcome],
-) -> Result<(), CommandExit> {
+) -> Vec<(usize, RunRecord)> {
     let chosen = sweep::select_runs(report.summary, not_passed);
     let noun = if chosen.len() == 1 { "run" } else { "runs" };
-    print_stderr(format_args!("repeating {} {noun} for {}", chosen.len(), file.display()));
-    let run_one = |index: &usize, _| -> Option<RunRecord> {
+    print_stderr(format_args!("repeating {} {noun} for the HTML report", chosen.len()));
+    let simulate = |index: &usize, _| -> Option<RunRecord> {
         let outcome = &not_passed[*index];
         let scenario = scenarios.iter().find(|scenario| scenario.has_run(outcome))?;
         let run = scenario.testbed.plan(Some(outcome.seed)).ok()?;
@@ -39,19 +36,31 @@ pub(super) fn write(
         origin::simulate_with_traces(&run, Some(replay)).ok()
     };
 
-    let mut runs: Vec<NamedRun> = Vec::new();
-    let mut run_indices = BTreeMap::new();
-    let result =
-        context.executor()?.pool(run_one).for_each(chosen, |Ended { job, outcome, .. }| {
-            if let ChildOutcome::Value(Some(record)) = outcome {
-                run_indices.insert(job, runs.len());
-                runs.push(NamedRun { name: format!("seed {}", not_passed[job].seed), record });
-            }
-            ControlFlow::Continue(())
-        });
-    // At the deadline, the page has the runs that have ended.
-    result.or_else(|stop| if stop == Stop::Time { Ok(()) } else { Err(stopped(stop)) })?;
+    let mut records = Vec::new();
+    let Ok(executor) = context.executor() else { return records };
+    let result = executor.pool(simulate).for_each(chosen, |Ended { job, outcome, .. }| {
+        records.extend(outcome.value().ok().flatten().map(|record| (job, record)));
+        ControlFlow::Continue(())
+    });
+    if let Err(stop) = result {
+        print_stderr(format_args!("note: the report lacks some runs, because {stop}"));
+    }
+    records
+}
 
+/// Writes the HTML report of a sweep from the outcomes that did not pass, and the `repeated` ones.
+pub(super) fn write(
+    file: &Path,
+    args: &SweepArgs,
+    report: SweepReport<'_>,
+    not_passed: &[SweepOutcome],
+    repeated: &[(usize, RunRecord)],
+) -> Result<(), CommandExit> {
+    let runs = Vec::from_iter(repeated.iter().map(|(index, record)| NamedRun {
+        name: format!("seed {}", not_passed[*index].seed),
+        record: record.clone(),
+    }));
+    let run_indices = repeated.iter().map(|(index, _)| *index).zip(0..).collect();
     let seeds = match args.seeds_or_default() {
         seed if seed.count() == 1 => format!("seed {seed}"),
         seeds => format!("seeds {seeds}"),

@@ -1,4 +1,4 @@
-//! Tests the cache of the run without faults.
+//! Tests the caches of discovery and of the run without faults.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -55,4 +55,23 @@ fn baseline_is_reused_with_the_same_result_until_an_input_changes() {
     // The fingerprint does not cover the contents of this directory.
     write(project, "app/node_modules/word", "two");
     assert!(out(&generate()).contains("othertwo"));
+}
+
+#[test]
+fn discovery_is_reused_with_the_same_result_until_an_input_changes() {
+    let project = &crate::common::nginx_directory("discovery-cached", &[]);
+    let cache = directory("discovery-cache");
+    let generate = |options: &[&str]| {
+        let mut init = command(project, &[&["init", "--output", "-"], options].concat());
+        let text = out(&init.env("XDG_CACHE_HOME", &cache).output().unwrap());
+        let entries = fs::read_dir(cache.join("squall/discovery")).unwrap();
+        (text, Vec::from_iter(entries.map(|entry| entry.unwrap().metadata().unwrap().ino())))
+    };
+    let uncached = generate(&[]);
+    assert_eq!((uncached.1.len(), &generate(&[])), (1, &uncached));
+
+    assert_eq!(generate(&["--request", "curl localhost:8080/a"]).1.len(), 2);
+    assert_eq!(generate(&["--request", "curl -u me:hunter2x7 localhost:8080/a"]).1.len(), 2);
+    crate::common::edit(project, "nginx.conf", "location", "location /b { return 200; } location");
+    assert_eq!(generate(&[]).1.len(), 3);
 }

@@ -7,8 +7,8 @@ use std::process::Stdio;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::{
-    assert_contains, command, directory_with, edit, expect_error, expect_status, nginx_directory,
-    out, out_json, read, run, squall, unwrapped,
+    assert_contains, command, directory_with, edit, err, expect_error, expect_status,
+    nginx_directory, out, out_json, read, run, squall, unwrapped,
 };
 
 const SCENARIO: &str = "scenario: s
@@ -24,26 +24,30 @@ phases:
 allow_ineffective_faults: true
 ";
 
-fn sorted_lines(text: &str) -> Vec<&str> {
-    let mut lines = Vec::from_iter(text.lines().filter(|line| !line.starts_with("failed: ")));
-    lines.sort_unstable();
-    lines
+/// Returns a report without the lines that depend on real time or on the saved findings.
+fn stable_lines(text: &str) -> Vec<&str> {
+    let prefixes = ["failed: ", "  new: ", "  ongoing: "];
+    text.lines().filter(|line| !prefixes.iter().any(|it| line.starts_with(it))).collect()
 }
 
 #[test]
 fn each_experiment_has_a_line_and_a_failure_replays_alone() {
     let project = nginx_directory("experiments", &[("s.yaml", SCENARIO)]);
-    let text = run(&project, "run s.yaml --jobs 1 --junit j.xml --record r.json", 1);
+    let text = run(&project, "run s.yaml --keep-going --jobs 1 --junit j.xml --record r.json", 1);
     let parts = [
-        "ok calm FAIL kill success was ",
+        "ok calm slow pause requests wait up to ",
+        "FAIL kill success was ",
         "ok restart",
-        "slow pause requests wait up to ",
         "skip idle partition",
-        "replay: squall run squall/findings/s-kill.yaml failed: 1 finding in 5 experiments",
+        "replay: squall run squall/findings/s-kill.yaml new: ",
+        "failed: 1 finding in 5 experiments",
     ];
     assert_contains(&unwrapped(&text), &parts);
     assert!(text.lines().count() <= 5 + 20, "{text}");
-    assert_eq!(sorted_lines(&text), sorted_lines(&run(&project, "run s.yaml --jobs 3", 1)));
+    assert_eq!(
+        stable_lines(&text),
+        stable_lines(&run(&project, "run s.yaml --keep-going --jobs 3", 1))
+    );
     assert_contains(&read(&project, "j.xml"), &["name=\"restart\"/>", "name=\"kill\">"]);
     expect_status(&project, "replay r.json", 1);
 
@@ -57,6 +61,32 @@ fn each_experiment_has_a_line_and_a_failure_replays_alone() {
     assert!(text.lines().count() <= 5 + 8 && text.contains("passed: 5 experiments"), "{text}");
     edit(&project, "s.yaml", "{experiment: restart", "{phase: restart");
     expect_error(&project, "run s.yaml", &["a phase cannot follow an experiment"]);
+}
+
+#[test]
+fn first_failure_ends_the_command_although_a_later_experiment_would_never_end() {
+    let scenario = SCENARIO.replace("restart, for: 1s", "restart, for: 100h");
+    let project = nginx_directory("experiments-first", &[("s.yaml", &scenario)]);
+    let text = run(&project, "run s.yaml --jobs 2 --junit j.xml", 1);
+    assert_contains(&text, &["2 experiments did not run", "1 finding in 3 of 5 experiments"]);
+    assert_contains(&read(&project, "j.xml"), &["it did not run"]);
+    assert_eq!(stable_lines(&text), stable_lines(&run(&project, "run s.yaml --jobs 1", 1)));
+
+    let output = expect_status(&project, "run s.yaml --format json --check-determinism", 1);
+    assert_contains(&err(&output), &["deterministic: ", " in 2 runs"]);
+    let json = out_json(&output);
+    assert_eq!(json["not_run"], serde_json::json!(["idle partition", "restart"]));
+    assert_eq!(json["findings"][0]["status"], "ongoing");
+    assert_eq!(json["run"]["experiments"].as_array().unwrap().len(), 1);
+}
+
+#[test]
+fn max_time_ends_experiments_and_a_single_run() {
+    let scenario = SCENARIO.replace("calm, for: 1s", "calm, for: 100h");
+    let project = nginx_directory("experiments-max-time", &[("s.yaml", &scenario)]);
+    for line in ["run s.yaml --max-time 500ms", "run s.yaml --experiment calm --max-time 500ms"] {
+        assert_contains(&err(&expect_status(&project, line, 2)), &["`--max-time` was reached"]);
+    }
 }
 
 #[test]
@@ -106,7 +136,7 @@ fn interrupt_prints_the_results_so_far() {
     let scenario =
         SCENARIO.replace("experiment: restart, for: 1s", "experiment: restart, for: 100h");
     let project = nginx_directory("experiments-interrupt", &[("s.yaml", &scenario)]);
-    let mut child = command(&project, &["run", "s.yaml", "--jobs", "1"])
+    let mut child = command(&project, &["run", "s.yaml", "--jobs", "1", "--keep-going"])
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
@@ -117,7 +147,7 @@ fn interrupt_prints_the_results_so_far() {
     kill_process(Pid::from_child(&child), Signal::INT).unwrap();
     stdout.read_to_string(&mut text).unwrap();
     assert_eq!(child.wait().unwrap().code(), Some(1));
-    assert_contains(&text, &["web killed", "failed: 1 finding in 2 of 5 experiments"]);
+    assert_contains(&text, &["web killed", "failed: 1 finding in ", " of 5 experiments"]);
 }
 
 #[test]

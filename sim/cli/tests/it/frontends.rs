@@ -1,9 +1,17 @@
 //! Tests that all commands and the test library give the same run for the same files and seed.
 
-use serde_json::{Value, json};
-use squall::{Failure, Test};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 
-use crate::common::{combined, directory, expect_status, isolated, out_json, read, run, write};
+use serde_json::{Value, json};
+use squall::fault::kill;
+use squall::invariant::NoFailedRequest;
+use squall::{Failure, Test, secs};
+
+use crate::common::{
+    assert_contains, combined, directory, expect_error, expect_status, isolated, nginx_directory,
+    out_json, read, run, write,
+};
 use crate::images::save;
 
 /// If this variable is set, the test only runs the scenario through the library. It is then in a
@@ -80,4 +88,37 @@ fn commands_and_library_agree_on_verdict_and_trace() {
     let output = library.env(LIBRARY, "1").args(["frontends::", "--nocapture"]).output().unwrap();
     let text = combined(&output);
     assert!(text.contains(&format!("failed with trace {trace}")), "{text}");
+}
+
+/// Runs a test that fails, and copies its record to `run.json` in the project.
+fn copy_record(test: &Test, project: &Path) {
+    let panic = catch_unwind(AssertUnwindSafe(|| test.run())).unwrap_err();
+    let mut lines = panic.downcast_ref::<String>().unwrap().lines();
+    let report = lines.find_map(|line| line.strip_prefix("  report: ")).unwrap();
+    std::fs::copy(Path::new(report).with_extension("json"), project.join("run.json")).unwrap();
+}
+
+#[test]
+fn rust_test_saves_and_accepts_a_finding_and_commands_accept_its_record() {
+    let project = &nginx_directory("frontends-finding", &[]);
+    let mut test = Test::compose(project.join("docker-compose.yml"));
+    test.client("load", "http://localhost:8080/").rate(2);
+    test.fault(kill("web").at(secs(1)).lasting(secs(2))).invariant(NoFailedRequest).seeds(1);
+
+    // The second failure is the same finding.
+    (0..2).for_each(|_| copy_record(&test, project));
+    let files = Vec::from_iter(project.join("squall/findings").read_dir().unwrap());
+    let [Ok(file)] = &files[..] else { panic!("{files:?}") };
+    assert_contains(&run(project, "why run.json", 0), &["reproduced: failed"]);
+    run(project, "inspect run.json --pcap run.pcapng", 0);
+    run(project, "shrink run.json --max-runs 0 --output shrunk.yaml", 1);
+
+    let path = file.path().display().to_string();
+    write(project, &path, &(read(project, &path) + "accepted: there is one replica\n"));
+    assert_eq!(test.try_run().unwrap().summary.accepted.len(), 1);
+
+    copy_record(test.check("another check", |_| panic!("it fails")), project);
+    for line in ["why run.json", "shrink run.json", "inspect run.json --stacks"] {
+        expect_error(project, line, &["SQUALL_SEED=1 ", "cargo test -p squall-cli"]);
+    }
 }

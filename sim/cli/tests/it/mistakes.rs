@@ -150,7 +150,7 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     }
     assert_eq!(run(&project, "why run.json").0, 0);
     for record in ["run.json", "sweep.jsonl --seed 1"] {
-        let (status, output) = run(&project, &format!("shrink {record} --max-runs 0"));
+        let (status, output) = run(&project, &format!("shrink {record} --max-runs 0 --force"));
         assert_eq!(status, 1, "{output}");
         assert!(output.starts_with("replaying: ") && !output.contains("differs"), "{output}");
         let header = format!("squall shrink {options} --seed 1");
@@ -163,7 +163,10 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
         assert_eq!(status, 3, "{output}");
         assert!(output.contains("not reproduced: ") && output.contains("nginx.conf"), "{output}");
     }
-    assert_contains(&run(&project, "shrink run.json --max-runs 0").1, &["differs", "nginx.conf"]);
+    assert_contains(
+        &run(&project, "shrink run.json --max-runs 0 --force").1,
+        &["differs", "nginx.conf"],
+    );
 }
 
 #[test]

@@ -255,3 +255,19 @@ fn sweep_detects_a_nondeterministic_program() {
     let text = run(&directory, "sweep s.yaml --variant killed --seeds 0", 1);
     assert_contains(&text, &["not reproduced s.yaml (killed) with seed 0"]);
 }
+
+#[test]
+fn record_replays_after_the_directory_that_names_the_compose_project_is_renamed() {
+    let compose = "services: {api: {image: acme/api, x-squall: {use: stub}, ports: ['8080:3000']}}";
+    let parent = crate::common::directory_with("replay-renamed", &[("a/compose.yaml", compose)]);
+    let scenario = "scenario: s
+system: {compose: compose.yaml}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+phases: [{phase: a, for: 1s}]";
+    write(&parent, "a/s.yaml", scenario);
+    run(&parent.join("a"), "run s.yaml --record run.json", 0);
+
+    fs::rename(parent.join("a"), parent.join("other")).unwrap();
+    let text = run(&parent.join("other"), "replay run.json", 0);
+    assert!(text.contains("reproduced: passed") && !text.contains("warning"), "{text}");
+}

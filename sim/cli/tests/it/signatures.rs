@@ -158,7 +158,7 @@ fn commands_agree_on_the_default_failure_and_can_select_another() {
     assert_contains(&text, &["--failure 'test refund: no'"]);
     for (option, failure) in [("", "test order: no"), ("--failure refund", "test refund: no")] {
         assert_contains(&run(&project, &format!("why x.yaml {option}"), 0), &[failure]);
-        let text = run(&project, &format!("shrink x.yaml --max-runs 0 {option}"), 1);
+        let text = run(&project, &format!("shrink x.yaml --max-runs 0 --force {option}"), 1);
         assert_contains(&text, &[&format!("fails at seed 1: {failure}")]);
     }
     assert_contains(&run(&project, "why x.yaml --failure login", 254), &["test refund: no"]);

@@ -18,6 +18,8 @@ pub enum FindingStatus {
     New,
     /// It occurred again.
     Ongoing,
+    /// It is accepted, so it does not affect the verdict.
+    Known,
     /// It did not occur, but the runs do not show that it is fixed.
     Unseen,
     Fixed,
@@ -28,6 +30,7 @@ impl FindingStatus {
         match self {
             Self::New => "NEW",
             Self::Ongoing => "ONGOING",
+            Self::Known => "KNOWN",
             Self::Unseen => "UNSEEN",
             Self::Fixed => "FIXED",
         }
@@ -51,7 +54,7 @@ impl FailureCounts {
     }
 }
 
-/// A new or saved finding in the summary of a sweep.
+/// A new or saved finding in the result of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackedFinding {
     pub status: FindingStatus,
@@ -67,14 +70,21 @@ pub struct TrackedFinding {
     pub file: Option<String>,
     /// The faults of the saved file, as YAML.
     pub faults: Vec<String>,
-    /// Why the status is [`FindingStatus::Unseen`].
+    /// Why it is [`FindingStatus::Unseen`], accepted, or not saved.
     pub reason: Option<String>,
 }
 
 impl TrackedFinding {
+    /// Creates a new finding without a file.
+    pub fn new(scenario: String, signature: String, now: FailureCounts) -> Self {
+        let (before, file, faults, reason) = Default::default();
+        Self { status: FindingStatus::New, scenario, signature, now, before, file, faults, reason }
+    }
+
     /// Returns true if a failure of a sweep is this finding.
     pub fn is(&self, failure: &DistinctFailure) -> bool {
-        failure.label() == self.scenario
+        self.status != FindingStatus::Known
+            && failure.label() == self.scenario
             && failure.signature.as_ref().is_some_and(|it| it.matches_text(&self.signature))
     }
 }

@@ -124,6 +124,9 @@ pub struct SweepOutcome {
     /// The reasons why the run did not pass, in the order of [`Signature::all`]. Empty if it passed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SweepFinding>,
+    /// The files of the accepted findings that occurred in the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<String>,
     /// The scenario's `allow_failure` setting, if it covers this failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_failure: Option<FailureAllowance>,

@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    AllowedRuns, DistinctFailure, FindingKind, MetricDistribution, PropertyTally, SampledReplays,
-    SweepEnding, SweepOutcome, SweepSummary, SweepVerdict, VerdictCounts,
+    AllowedRuns, DistinctFailure, FindingKind, FindingStatus, MetricDistribution, PropertyTally,
+    SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepVerdict, TrackedFinding,
+    VerdictCounts,
 };
 use crate::signature::pattern;
 use crate::{ReplacedContainers, Scope, Selection, Signature};
@@ -36,6 +37,8 @@ pub struct SweepTally {
     /// By scenario label and property name.
     properties: BTreeMap<(String, String), PropertyTally>,
     allow_failure: BTreeMap<String, AllowedRuns>,
+    /// The number of runs with each accepted finding, by its file.
+    accepted: BTreeMap<String, u64>,
     /// One value per run, by scenario and metric name.
     metrics: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
     seen: BTreeSet<String>,
@@ -71,6 +74,9 @@ impl SweepTally {
         if let Some(allowance) = outcome.allow_failure.clone() {
             let none = AllowedRuns { runs: 0, allowance };
             self.allow_failure.entry(label.clone()).or_insert(none).runs += 1;
+        }
+        for file in &outcome.accepted {
+            *self.accepted.entry(file.clone()).or_default() += 1;
         }
         if !outcome.metrics.is_empty() {
             let metrics = self.metrics.entry(label.clone()).or_default();
@@ -132,6 +138,15 @@ impl SweepTally {
             if first != hash {
                 self.trace_mismatches.insert(run, (first.clone(), hash.clone()));
             }
+        }
+    }
+
+    /// Sets the counts of a finding, if it is accepted.
+    pub fn count_if_known(&self, finding: &mut TrackedFinding) {
+        if finding.status == FindingStatus::Known {
+            let failed = finding.file.as_ref().and_then(|file| self.accepted.get(file));
+            finding.now.failed = failed.copied().unwrap_or(0);
+            finding.now.runs = self.scenarios.get(&finding.scenario).map_or(0, |it| it.runs);
         }
     }
 

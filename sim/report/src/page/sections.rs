@@ -55,7 +55,7 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
     if let Some(replay) = crate::replay::command(record) {
         command(out, "Replay this run", &replay)?;
     }
-    if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
+    if let Some(warning) = crate::replay::warning(record.nondeterminism()) {
         writeln!(out, "<p class=\"open\">Warning: {}.</p>", HtmlEscaped(&warning))?;
     }
     writeln!(out, "</header>")
@@ -91,12 +91,12 @@ pub(super) fn write_run_info(out: &mut impl Write, record: &RunRecord) -> io::Re
 }
 
 /// Writes the result of each experiment.
-pub(super) fn write_experiments(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
-    if summary.experiments.is_empty() {
+pub(super) fn write_experiments(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    if record.experiments().is_empty() {
         return Ok(());
     }
     section(out, "Experiments", &["result", "experiment", "effect"])?;
-    for one in &summary.experiments {
+    for one in record.experiments() {
         let (label, passed) = experiments::label(one);
         let (class, name, detail) =
             (mark(passed).0, HtmlEscaped(&one.name), experiments::detail(one));
@@ -127,8 +127,8 @@ pub(super) fn collapsed(
 
 /// Writes the verdict with its reason.
 pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let verdict = record.summary.verdict.as_str();
-    let mark = match record.summary.verdict {
+    let verdict = record.verdict().as_str();
+    let mark = match record.verdict() {
         Verdict::Passed => "✓",
         Verdict::Failed => "✗",
         Verdict::Inconclusive => "?",
@@ -141,7 +141,7 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
     if let Some(detail) = headline::detail(record) {
         write!(out, " <span class=\"impact\">{}</span>", HtmlEscaped(&detail))?;
     }
-    let scope = record.summary.verdict_suffix();
+    let scope = record.verdict_suffix();
     if !scope.is_empty() {
         write!(out, "<span class=\"open\">{}</span>", HtmlEscaped(&scope))?;
     }
@@ -499,12 +499,14 @@ fn write_properties(
 }
 
 /// Writes the run's notes.
-pub(super) fn write_notes(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
-    if summary.exits.is_empty() && summary.notes.is_empty() && summary.verbose_notes.is_empty() {
+pub(super) fn write_notes(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let Summary { notes, verbose_notes, .. } = &record.summary;
+    let notes = [&record.verdict_notes()[..], notes, verbose_notes].concat();
+    if notes.is_empty() {
         return Ok(());
     }
     writeln!(out, "<section>\n<h2>Notes</h2>\n<ul>")?;
-    for note in summary.exits.iter().chain(&summary.notes).chain(&summary.verbose_notes) {
+    for note in &notes {
         writeln!(out, "<li>{}</li>", HtmlEscaped(note).to_string().replace('\n', "<br>"))?;
     }
     writeln!(out, "</ul>\n</section>")

@@ -139,7 +139,7 @@ fn write_findings(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()>
         let example = examples.min_by_key(|(_, _, report)| report.is_none());
         let class = match finding.status {
             FindingStatus::New | FindingStatus::Ongoing => "bad",
-            FindingStatus::Unseen => "open",
+            FindingStatus::Known | FindingStatus::Unseen => "open",
             FindingStatus::Fixed => "good",
         };
         write!(

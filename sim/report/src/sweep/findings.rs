@@ -23,14 +23,15 @@ pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<
     for finding in &summary.findings {
         let style = match finding.status {
             FindingStatus::New | FindingStatus::Ongoing => BAD,
-            FindingStatus::Unseen => OPEN,
+            FindingStatus::Known | FindingStatus::Unseen => OPEN,
             FindingStatus::Fixed => GOOD,
         };
         let (status, evidence) =
             (finding.status.as_str(), one_line(&evidence(finding), usize::MAX));
         write!(out, "  {style}{status:<7}{style:#}  {:<width$}   {evidence}", name(finding))?;
-        if let (Some(file), FindingStatus::New) = (&finding.file, finding.status) {
-            write!(out, "   saved as {}", one_line(file, usize::MAX))?;
+        if let Some(file) = &finding.file {
+            let verb = if finding.status == FindingStatus::New { "saved as " } else { "" };
+            write!(out, "   {verb}{}", one_line(file, usize::MAX))?;
         }
         writeln!(out)?;
     }

@@ -7,8 +7,11 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use squall_record::sweep::{FindingStatus, TrackedFinding};
 use squall_record::untrusted::{list_names, one_line, printable};
-use squall_record::{Access, Experiment, RunRecord, Summary, Verdict};
+use squall_record::{
+    Access, Experiment, ExperimentSet, Replay, RunRecord, Signature, Summary, Verdict,
+};
 
 use super::{BAD, OPEN, STRONG, TextReport, mark, title, verdict_style};
 use crate::explanation::Explanation;
@@ -34,8 +37,8 @@ impl<W: Write> TextReport<W> {
         if !summary.experiments.is_empty() || checks::all_checks(summary).next().is_some() {
             writeln!(self.out)?;
         }
-        let names = Vec::from_iter(summary.experiments.iter().map(|it| it.name.clone()));
-        summary.experiments.iter().try_for_each(|it| self.experiment(it, &names, false))?;
+        let names = Vec::from_iter(record.experiments().iter().map(|it| it.name.clone()));
+        record.experiments().iter().try_for_each(|it| self.experiment(it, &names, false))?;
         let is_explained = summary.verdict == Verdict::Passed
             || summary.experiments.iter().any(|it| it.verdict != Verdict::Passed);
         if names.is_empty() || !is_explained { self.checks(summary) } else { Ok(()) }
@@ -67,7 +70,7 @@ impl<W: Write> TextReport<W> {
             0 => String::new(),
             count => format!(", {count} of {}", plural(all.len(), "check")),
         };
-        self.verdict(record, &format!("{}{detail}", printable(&summary.scenario)))
+        self.verdict(record, &[], &format!("{}{detail}", printable(&summary.scenario)))
     }
 
     /// Writes the first lines of a run of experiments: the system, and the first paragraph of the description.
@@ -96,58 +99,85 @@ impl<W: Write> TextReport<W> {
         &mut self,
         experiment: &Experiment,
         names: &[String],
-        has_known_cause: bool,
+        is_repeated: bool,
     ) -> io::Result<()> {
         let widths = names.iter().map(|name| name.chars().count());
         let width = widths.filter(|width| *width <= NAME_WIDTH_MAX).max().unwrap_or(0);
         let (label, passed) = experiments::label(experiment);
         let (style, name) = (mark(passed).0, one_line(&experiment.name, usize::MAX));
-        let detail =
-            experiments::detail(experiment) + if has_known_cause { " (same cause)" } else { "" };
-        let line = format!("  {style}{label:4}{style:#}  {name:width$}   {detail}");
+        let detail = experiments::detail(experiment) + if is_repeated { " (as above)" } else { "" };
+        let line = format!("  {style}{label:5}{style:#} {name:width$}   {detail}");
         writeln!(self.out, "{}", line.trim_end())?;
         self.out.flush()
     }
 
-    /// Writes what follows the results of `planned` experiments. `findings` are failed runs with distinct
-    /// causes, and `combined` has the results of all experiments.
+    /// Writes what follows the results of a `set` of experiments, of which `shown` is one run. `findings`
+    /// has the runs and the commands of the first rows of [`ExperimentSet::findings`].
     pub fn experiments_conclusion(
         &mut self,
-        combined: &RunRecord,
-        findings: &[RunRecord],
-        planned: usize,
+        set: &ExperimentSet,
+        shown: &RunRecord,
+        findings: &[(RunRecord, Replay)],
         elapsed: Duration,
     ) -> io::Result<()> {
-        let summary = &combined.summary;
-        for record in findings {
-            let explanation = Explanation::first(record);
-            self.explanation(&explanation)?;
-            if explanation.lines.is_empty() || explanation.is_generic {
-                self.note_lines(&record.summary, EVIDENCE_LINES_MAX)?;
-            }
-            if record.summary.experiments.len() > 1 {
-                self.dimmed_line("it was not reproduced with a single experiment")?;
-            }
-            self.help(&record.summary)?;
-            record
-                .origin
-                .replay
-                .iter()
-                .try_for_each(|it| self.note("replay", &it.command("run")))?;
+        for ((record, replay), row) in findings.iter().zip(&set.findings) {
+            self.finding(record, replay, row)?;
         }
-        if summary.verdict == Verdict::Inconclusive {
-            self.other_evidence(combined)?;
+        if set.verdict == Verdict::Inconclusive {
+            self.other_evidence(shown)?;
         }
-        let ran = summary.experiments.len();
-        let mut detail = match findings.len() {
+
+        let others = set.findings.iter().skip(findings.len());
+        let others = others.filter(|row| row.status != FindingStatus::Known);
+        let mut lines = Vec::from_iter(others.map(|row| {
+            let file = row.file.as_deref().unwrap_or_default();
+            format!("{file}: {}", row.reason.as_deref().unwrap_or("ongoing"))
+        }));
+        let (ran, left) = (set.experiments.len(), set.not_run.len());
+        if left > 0 {
+            let help = if findings.is_empty() { "" } else { "; `--keep-going` runs them all" };
+            lines.push(format!("{} did not run{help}", plural(left, "experiment")));
+        }
+
+        let count = match findings.len() {
             0 => String::new(),
             count => format!("{} in ", plural(count, "finding")),
         };
-        detail += &if ran < planned { format!("{ran} of ") } else { String::new() };
-        self.verdict(
-            combined,
-            &format!("{detail}{}, {} s", plural(planned, "experiment"), elapsed.as_secs()),
-        )
+        let part = if left > 0 { format!("{ran} of ") } else { String::new() };
+        let all = plural(ran + left, "experiment");
+        self.verdict(shown, &lines, &format!("{count}{part}{all}, {} s", elapsed.as_secs()))
+    }
+
+    fn finding(
+        &mut self,
+        record: &RunRecord,
+        replay: &Replay,
+        row: &TrackedFinding,
+    ) -> io::Result<()> {
+        let (summary, explanation) = (&record.summary, Explanation::first(record));
+        self.explanation(&explanation)?;
+        let check = Signature::all(summary).first().and_then(|it| it.invariant(summary));
+        let count = check.filter(|it| !it.anomalies.is_empty()).map(|it| it.statement());
+        if let Some(count) = count.filter(|it| *it != explanation.title) {
+            writeln!(self.out, "  in this run, {}", printable(&count))?;
+        }
+        if explanation.lines.is_empty() || explanation.is_generic {
+            self.note_lines(summary, EVIDENCE_LINES_MAX)?;
+        }
+        if summary.experiments.len() > 1 {
+            self.dimmed_line("it was not reproduced with a single experiment")?;
+        }
+
+        self.help(summary)?;
+        self.note("replay", &replay.command("run"))?;
+        match (&row.file, row.status) {
+            (Some(file), FindingStatus::New) => self.note(
+                "new",
+                &format!("to tolerate it, add `accepted: REASON` to {}", printable(file)),
+            ),
+            (Some(file), _) => self.note("ongoing", &printable(file)),
+            (None, _) => self.note("not saved", row.reason.as_deref().unwrap_or_default()),
+        }
     }
 
     fn explanation(&mut self, Explanation { title, lines, .. }: &Explanation) -> io::Result<()> {
@@ -192,19 +222,19 @@ impl<W: Write> TextReport<W> {
         Ok(())
     }
 
-    /// Writes the limitations of the run, and then the verdict with the substitutes.
-    fn verdict(&mut self, record: &RunRecord, detail: &str) -> io::Result<()> {
+    /// Writes the limitations of the run and `lines`, and then the verdict with the substitutes.
+    fn verdict(&mut self, record: &RunRecord, lines: &[String], detail: &str) -> io::Result<()> {
         let summary = &record.summary;
         writeln!(self.out)?;
-        self.nondeterminism(&summary.nondeterminism)?;
-        if summary.verdict == Verdict::Passed {
+        self.nondeterminism(record.nondeterminism())?;
+        if record.verdict() == Verdict::Passed {
             self.note_lines(summary, NOTE_LINES_MAX)?;
         }
-        for line in summary.exits.iter().chain(&summary.computation_notes).chain(&untested(summary))
-        {
-            writeln!(self.out, "  {OPEN}{}{OPEN:#}", printable(line))?;
+        let notes = summary.computation_notes.iter().cloned().chain(untested(record));
+        for line in record.verdict_notes().into_iter().chain(notes).chain(lines.iter().cloned()) {
+            writeln!(self.out, "  {OPEN}{}{OPEN:#}", printable(&line))?;
         }
-        let (style, verdict) = (verdict_style(summary.verdict), summary.verdict.as_str());
+        let (style, verdict) = (verdict_style(record.verdict()), record.verdict().as_str());
         let substitutes = headline::replaced_containers(record);
         writeln!(self.out, "{style}{verdict}{style:#}: {detail}{substitutes}")?;
         self.out.flush()
@@ -212,8 +242,8 @@ impl<W: Write> TextReport<W> {
 }
 
 /// Describes what a run that did not fail has left untested.
-fn untested(summary: &Summary) -> Option<String> {
-    let scope = &summary.scope;
+fn untested(record: &RunRecord) -> Option<String> {
+    let (summary, scope) = (&record.summary, record.scope());
     let list = |what: &str, names: &BTreeSet<String>| {
         (!names.is_empty())
             .then(|| format!("{what} {}", list_names(names.iter().cloned(), NAMES_MAX)))
@@ -233,7 +263,7 @@ fn untested(summary: &Summary) -> Option<String> {
         list("not simulated:", &scope.unsimulated),
     ];
     let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
-    (!text.is_empty() && summary.verdict != Verdict::Failed).then(|| format!("limits: {text}"))
+    (!text.is_empty() && record.verdict() != Verdict::Failed).then(|| format!("limits: {text}"))
 }
 
 fn plural(count: usize, noun: &str) -> String {

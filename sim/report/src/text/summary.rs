@@ -84,9 +84,9 @@ pub(super) fn write_faults(out: &mut impl Write, record: &RunRecord) -> io::Resu
     write_section(out, "FAULTS", &table)
 }
 
-pub(super) fn write_experiments(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+pub(super) fn write_experiments(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let mut table = TextTable::new();
-    for one in &summary.experiments {
+    for one in record.experiments() {
         table.row(
             PLAIN,
             [experiments::label(one).0, &printable(&one.name), &experiments::detail(one)],

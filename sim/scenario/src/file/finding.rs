@@ -1,16 +1,17 @@
-//! `finding`: the identity and failure rate of a shrunk failure.
+//! `finding` and `accepted`: the identity and failure rate of a saved failure, and whether it is tolerated.
 //!
-//! Only sweeps use it. It has no effect on a run.
+//! They have no effect on a run of the file itself.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use squall_yaml::{FileProblems, Located};
 
-/// A failure that `squall shrink` has saved.
+/// A failure that Squall has saved.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub struct SavedFinding {
-    /// Name of the file that was shrunk. Sweeps of it try the findings in `squall/findings` next to it.
+    /// Name of the file in which the failure was found. Its findings are in `squall/findings` next to it.
     pub source: String,
-    /// Variant in which the failure was found. Only sweeps of that variant try it. Default: none.
+    /// Variant in which the failure was found. The finding applies only to it. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
     /// Signature of the failure.
@@ -30,4 +31,23 @@ pub struct SavedFinding {
     /// gaps does not show a fix. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,
+    /// The value of the top-level key `accepted`.
+    #[serde(skip)]
+    pub accepted: Option<String>,
+}
+
+pub(super) fn read(
+    finding: Option<SavedFinding>,
+    accepted: Option<Located<String>>,
+    problems: &mut FileProblems,
+) -> Option<SavedFinding> {
+    let Some(Located { line, value }) = accepted else { return finding };
+    if finding.is_none() {
+        let help = "add it to the finding's file in `squall/findings`";
+        problems.add_with_help(line, "only a saved finding can be accepted", help);
+    } else if ["", "true", "false", "yes", "no"].contains(&value.trim()) {
+        let help = "write why the failure is tolerated, or remove the key";
+        problems.add_with_help(line, "`accepted` needs a reason", help);
+    }
+    Some(SavedFinding { accepted: Some(value), ..finding? })
 }

@@ -68,7 +68,7 @@ pub struct PortForward {
 
 impl SystemManifests {
     /// Returns the paths in `compose` or `kubernetes`.
-    pub(crate) fn paths(&self) -> &[Located<String>] {
+    pub fn paths(&self) -> &[Located<String>] {
         match self {
             Self::Compose(paths) => paths,
             Self::Kubernetes(kubernetes) => &kubernetes.paths,

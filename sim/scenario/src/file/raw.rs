@@ -44,8 +44,11 @@ pub(super) struct RawScenario {
     expected: Option<ExpectedResult>,
     /// A known failure that occurs with some seeds and does not fail a sweep. Default: none.
     allow_failure: Option<Located<KnownFailure>>,
-    /// The failure that this file reproduces. `squall shrink` writes this key. Default: none.
+    /// The failure that this file reproduces. Squall writes this key. Default: none.
     finding: Option<SavedFinding>,
+    /// In a saved finding, why the failure is tolerated. After the same faults, it then does not fail the
+    /// runs of `finding.source`. Default: not accepted.
+    accepted: Option<Located<String>>,
     /// Allows the run to pass if a step matches nothing, such as a target that is not running or a
     /// failpoint that never fires. `--explore` sets this. Default: `false`, so such a run is
     /// inconclusive.
@@ -236,7 +239,7 @@ pub(super) fn read(
         },
         expected_failures: failures.value.0,
         allow_failure,
-        finding: form.finding,
+        finding: super::finding::read(form.finding, form.accepted, problems),
         allow_ineffective_faults: form.allow_ineffective_faults,
         has_library_checks: false,
         network,
@@ -348,6 +351,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         expected: has_expected.then_some(expected),
         allow_failure: scenario.allow_failure.clone().map(Into::into),
         finding: scenario.finding.clone(),
+        accepted: scenario.finding.as_ref().and_then(|it| it.accepted.clone()).map(Into::into),
         allow_ineffective_faults: scenario.allow_ineffective_faults,
         system: system::to_raw(&scenario.system).into(),
         variants: OrderedMap::default(),

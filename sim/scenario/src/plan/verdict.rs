@@ -68,8 +68,14 @@ impl ScenarioPlan {
         scenario.negative_control = Some(stopped.map(Into::into).collect());
         // These keys belong to one seed, and a control has its own.
         (scenario.seed, scenario.system.preemptions) = (None, None);
-        let (timeline, scenario) = (Arc::new(Timeline::new(&scenario)), Arc::new(scenario));
-        Self { scenario, timeline, branch: None, ..self.clone() }
+        Self { branch: None, ..self.with_reduced_scenario(scenario) }
+    }
+
+    /// Returns the plan of a scenario that has the same system, and no further steps or clients.
+    #[must_use]
+    pub fn with_reduced_scenario(&self, scenario: Scenario) -> Self {
+        let timeline = Arc::new(Timeline::new(&scenario));
+        Self { scenario: Arc::new(scenario), timeline, ..self.clone() }
     }
 
     /// Returns the services that the user's commands test. Empty if there are no such commands.

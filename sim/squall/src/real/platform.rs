@@ -5,7 +5,7 @@ use squall_record::PlatformKind;
 use squall_testbed::{PlatformError, RealPlatform};
 
 /// The environment variable that selects the platform.
-pub(crate) const ON: &str = "SQUALL_ON";
+const ON: &str = "SQUALL_ON";
 
 /// Returns the value of [`ON`], unless it selects the simulation.
 pub(crate) fn selected() -> Option<String> {

@@ -82,12 +82,12 @@ impl RunLedger {
         abandoned
     }
 
-    /// Removes the runs with this number or a higher one.
-    pub(super) fn cancel_from(&mut self, end: u128) {
-        self.runs.retain(|number, _| *number < end);
+    /// Removes the runs with this number or a higher one. Returns false if there are none.
+    pub(super) fn cancel_from(&mut self, end: u128) -> bool {
         for numbers in self.workers.values_mut().chain([&mut self.unassigned]) {
             numbers.retain(|number| *number < end);
         }
+        !self.runs.split_off(&end).is_empty()
     }
 }
 

@@ -65,6 +65,11 @@ impl Payload {
         for scenario in scenarios {
             files.add_path(Path::new(&scenario.file))?;
             files.add_project(scenario.testbed.base())?;
+            for finding in
+                scenario.testbed.findings().iter().filter(|it| it.saved.accepted.is_some())
+            {
+                files.add_path(&finding.path)?;
+            }
         }
         // `--allow-path` can name a symlink, which the worker must resolve in the same way.
         for path in scenarios.iter().flat_map(|it| &it.testbed.base().permissions.paths) {

@@ -101,6 +101,9 @@ impl ClusterPool {
         interrupt: Option<BorrowedFd<'_>>,
     ) -> Result<Option<Vec<Fingerprint>>, String> {
         while self.fingerprints.is_none() {
+            if self.job.frontend.deadline().is_some_and(|end| Instant::now() >= end) {
+                return Err("no worker was ready within `--max-time`".to_owned());
+            }
             if self.step(TICK, interrupt)? {
                 return Ok(None);
             }
@@ -178,8 +181,10 @@ impl ClusterPool {
                     self.ledger.add_worker(pod);
                 }
                 Ok(Response::Ended(ended)) if self.ledger.end_run(pod, ended.number) => {
+                    // A resumed sweep can repeat other runs.
+                    let is_repeated = ended.number >= crate::replay::FIRST_NUMBER;
                     self.ended.push_back(ended);
-                    let saved = self.journal.append(&line);
+                    let saved = if is_repeated { Ok(()) } else { self.journal.append(&line) };
                     saved.map_err(|it| format!("{}: {it}", self.journal.directory().display()))?;
                 }
                 Ok(Response::Ended(_) | Response::Heartbeat) => {}
@@ -318,10 +323,12 @@ impl Backend<SweepRun, ChildRunResult> for &mut ClusterPool {
         ))
     }
 
-    /// Also cancels all later runs, as every search that uses a cluster does.
+    /// Also cancels all runs with higher numbers.
     fn cancel(&mut self, number: u128) {
-        self.ledger.cancel_from(number);
         self.ended.retain(|ended| ended.number < number);
+        if !self.ledger.cancel_from(number) {
+            return;
+        }
         for connection in self.pods.values_mut().filter_map(|pod| pod.connection.as_mut()) {
             connection.send(&Request::CancelFrom(number));
         }

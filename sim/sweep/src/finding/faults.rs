@@ -7,6 +7,7 @@ use squall_scenario::Scenario;
 use squall_scenario::file::{EVENT_CONTAINER, ScenarioStep};
 use squall_testbed::Testbed;
 
+#[derive(Clone)]
 pub(super) struct SavedFaults {
     pub(super) steps: Vec<ScenarioStep>,
 }
@@ -24,7 +25,7 @@ impl SavedFaults {
         let is_planned = |saved: &ScenarioStep| {
             planned().any(|step| {
                 let is_same_kind = match (saved.action.fault(), step.action.fault()) {
-                    (Some(saved), Some(fault)) => saved.is_same_kind(fault),
+                    (Some(saved), Some(fault)) => saved.kind_name() == fault.kind_name(),
                     (None, None) => step.action.is_fault(),
                     _ => false,
                 };
@@ -43,7 +44,9 @@ impl SavedFaults {
         self.steps.iter().all(|step| {
             let names = names(step);
             let is_same_kind = |event: &&TimedEvent| match step.action.fault() {
-                Some(saved) => event.event.fault().is_some_and(|it| saved.is_same_kind(it)),
+                Some(saved) => {
+                    event.event.fault().is_some_and(|it| saved.kind_name() == it.kind_name())
+                }
                 None => event.is_fault(),
             };
             let (named, others): (Vec<&TimedEvent>, Vec<&TimedEvent>) =

@@ -2,14 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{FailedCheck, Implementation, PropertyKind, RunRecord};
+use squall_record::{FailedCheck, Implementation, PropertyKind, RunRecord, Signature};
+use squall_scenario::ScenarioPlan;
 
-use super::Finding;
-
-/// Returns the gaps of a trial. The texts are stable, because findings store them.
-pub(super) fn find_gaps(finding: &Finding, record: &RunRecord) -> BTreeSet<String> {
+/// Returns the gaps of a trial of the finding with this signature. The texts are stable, because findings
+/// store them.
+pub(super) fn find_gaps(
+    plan: &ScenarioPlan,
+    signature: &str,
+    record: &RunRecord,
+) -> BTreeSet<String> {
+    let is_own = |check: &str| Signature::is_name_of_check(signature, check);
     let (summary, mut gaps) = (&record.summary, BTreeSet::new());
-    for container in &finding.source.testbed.base().outline.containers {
+    for container in &plan.outline.containers {
         let substitute = match container.implementation {
             Implementation::Emulator => "was emulated",
             Implementation::Stub => "was replaced by the stub",
@@ -32,11 +37,10 @@ pub(super) fn find_gaps(finding: &Finding, record: &RunRecord) -> BTreeSet<Strin
     // A test or a command passes only if it has run, whichever other checks fail.
     let is_executed = summary.invariants.iter().any(|result| {
         let kind = result.property.as_ref().map(|property| property.kind);
-        matches!(kind, Some(PropertyKind::Test | PropertyKind::Command))
-            && finding.has_check(&FailedCheck { what: result.name.clone(), phase: None })
+        matches!(kind, Some(PropertyKind::Test | PropertyKind::Command)) && is_own(&result.name)
     });
     let failed = FailedCheck::from_summary(summary).into_iter();
-    let others = failed.filter(|check| !is_executed && !finding.has_check(check));
+    let others = failed.filter(|check| !is_executed && !is_own(&check.to_string()));
     gaps.extend(others.map(|check| format!("{check} failed")));
     gaps
 }

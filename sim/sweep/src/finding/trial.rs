@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use squall_check::verdict::CHECKS;
 use squall_record::sweep::SweepOutcome;
 use squall_record::{FailedCheck, Signature, Verdict};
 use squall_testbed::child::ChildOutcome;
@@ -28,7 +29,7 @@ impl TrialRun {
         let result =
             ChildRunResult::simulate_with(&finding.scenario(seed).testbed, seed, |record| {
                 has_effective_faults = finding.faults.had_effect(record);
-                gaps = find_gaps(finding, record);
+                gaps = find_gaps(finding.source.testbed.base(), &finding.file.id.signature, record);
             });
         Self { seed, result, has_effective_faults, gaps }
     }
@@ -61,19 +62,20 @@ pub struct TrialTally {
     pub first_failure: Option<SweepOutcome>,
     /// The other signatures of the finding's check.
     pub(super) other_failures: BTreeSet<Signature>,
-    /// The gaps that the finding does not list.
-    pub(super) new_gaps: BTreeSet<String>,
+    /// The gaps of all trials.
+    pub(super) gaps: BTreeSet<String>,
 }
 
 impl TrialTally {
-    pub fn add(&mut self, finding: &Finding, ended: ChildOutcome<TrialRun>) {
+    /// Adds a trial that `verifies` a fix, or else measures the failure rate.
+    pub(super) fn add(&mut self, finding: &Finding, ended: ChildOutcome<TrialRun>, verifies: bool) {
         self.runs += 1;
         let ChildOutcome::Value(run) = ended else { return };
-        let new_gaps =
-            Vec::from_iter(run.gaps.iter().filter(|it| !finding.saved.gaps.contains(it)).cloned());
         // While the rate is measured, every gap becomes a known one.
-        let has_known_gaps = new_gaps.is_empty() || finding.before().failed == 0;
-        self.new_gaps.extend(new_gaps);
+        let has_known_gaps = !verifies
+            || finding.before().failed == 0
+            || run.gaps.iter().all(|it| finding.file.saved.gaps.contains(it));
+        self.gaps.extend(run.gaps.iter().cloned());
         if run.has_failure(finding) {
             self.failed += 1;
             self.first_failure.get_or_insert_with(|| run.into_failure(finding));
@@ -82,6 +84,10 @@ impl TrialTally {
         let ChildRunResult::Completed(summary) = &run.result else { return };
         let find_check =
             |checks: Vec<FailedCheck>| checks.into_iter().find(|it| finding.has_check(it));
+        // A record omits the built-in checks that pass.
+        let is_unlisted = CHECKS
+            .iter()
+            .any(|row| Signature::is_name_of_check(&finding.file.id.signature, row.name));
         if let Some(check) = find_check(FailedCheck::from_summary(summary)) {
             // A command that reports failed tests has no signature.
             let signature = Signature::all(summary).into_iter().find(|it| it.check == check);
@@ -90,7 +96,7 @@ impl TrialTally {
             && has_known_gaps
             && summary.verdict != Verdict::Inconclusive
             && summary.unsupported.is_empty()
-            && find_check(FailedCheck::passed_in(summary)).is_some()
+            && (find_check(FailedCheck::passed_in(summary)).is_some() || is_unlisted)
         {
             self.passed += 1;
         }

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rustix::io::ioctl_fionread;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_testbed::Frontend;
@@ -28,8 +29,7 @@ pub struct Executor {
     pub deadline: Option<Instant>,
     /// Pools stop once it is readable.
     pub interrupt: Option<Rc<dyn AsFd>>,
-    /// Returns a permit for a pool that has this number of them, if one is available. It must wait for
-    /// the first.
+    /// Acquires a permit, given the number that a pool holds. Blocks only if that number is zero.
     pub acquire: fn(usize) -> Option<Permit>,
 }
 
@@ -58,6 +58,10 @@ impl Executor {
     pub fn within(&self, time: Duration) -> Self {
         let deadline = self.deadline.into_iter().chain(Instant::now().checked_add(time)).min();
         Self { deadline, ..self.clone() }
+    }
+
+    pub fn is_interrupted(&self) -> bool {
+        self.interrupt.as_ref().is_some_and(|it| ioctl_fionread(it).is_ok_and(|bytes| bytes > 0))
     }
 
     /// Returns a pool that calls `work` for each job, in a new child process.

@@ -69,8 +69,8 @@ proptest! {
         let (executor, all) = (executor(), Vec::from_iter(0..20));
         let mut pool = Pool::new(&executor, backend());
         for job in 0..20 {
-            let result = pool.result(&job, &all[job as usize + 1..], |_, _| {});
-            prop_assert_eq!(result, Ok(ChildOutcome::Value(2 * job)));
+            let result = pool.next_event(&job, &all[job as usize + 1..]);
+            prop_assert_eq!(result, Ok(JobEvent::Ended(ChildOutcome::Value(2 * job))));
         }
     }
 }

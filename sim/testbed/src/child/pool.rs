@@ -63,8 +63,8 @@ struct Child<J> {
     number: u128,
     job: J,
     pid: Pid,
-    /// The start of the first attempt.
     started: Instant,
+    first_deadlock: Option<Instant>,
     /// Set if the parent had other threads.
     detector: Option<Detector>,
     /// The pipe that carries the result. Only the child holds the write end, so EOF means that the
@@ -85,7 +85,7 @@ impl<'a, J, T: Serialize + DeserializeOwned> ChildPool<'a, J, T> {
 
     /// Starts a child process.
     pub fn start(&mut self, number: u128, job: J) -> Result<(), ForkError> {
-        self.spawn(number, job, Instant::now())
+        self.spawn(number, job, None)
     }
 
     /// Blocks until a child exits or sends a message, `interrupt` becomes readable, or `timeout` has
@@ -96,17 +96,14 @@ impl<'a, J, T: Serialize + DeserializeOwned> ChildPool<'a, J, T> {
         interrupt: Option<BorrowedFd<'_>>,
     ) -> Result<PoolEvent<T>, ForkError> {
         let start = Instant::now();
-        let mut is_interrupted = false;
-
         loop {
             if let Some(event) = self.take_event()? {
                 return Ok(event);
-            } else if is_interrupted {
-                return Ok(PoolEvent::Interrupt);
             } else if start.elapsed() >= timeout {
                 return Ok(PoolEvent::Timeout);
+            } else if self.poll(timeout.min(super::deadlock::INTERVAL), interrupt)? {
+                return Ok(PoolEvent::Interrupt);
             }
-            is_interrupted = self.poll(timeout.min(super::deadlock::INTERVAL), interrupt)?;
         }
     }
 
@@ -116,7 +113,12 @@ impl<'a, J, T: Serialize + DeserializeOwned> ChildPool<'a, J, T> {
         unwanted.for_each(|child| kill_and_reap(child.pid));
     }
 
-    fn spawn(&mut self, number: u128, job: J, started: Instant) -> Result<(), ForkError> {
+    fn spawn(
+        &mut self,
+        number: u128,
+        job: J,
+        first_deadlock: Option<Instant>,
+    ) -> Result<(), ForkError> {
         // The child would inherit unflushed output and write it again.
         io::stdout().flush().map_err(system("write"))?;
         let has_threads = std::fs::read_dir("/proc/self/task").is_ok_and(|all| all.count() > 1);
@@ -144,7 +146,8 @@ impl<'a, J, T: Serialize + DeserializeOwned> ChildPool<'a, J, T> {
             number,
             job,
             pid,
-            started,
+            started: Instant::now(),
+            first_deadlock,
             detector: has_threads.then(|| Detector::new(pid)),
             value: PipeReader::new(value, usize::MAX),
             output: PipeReader::new(output, OUTPUT_BYTES_MAX),
@@ -165,10 +168,13 @@ impl<'a, J, T: Serialize + DeserializeOwned> ChildPool<'a, J, T> {
                 return Ok(Some(PoolEvent::Ended(child.number, self.collect(child)?, elapsed)));
             }
 
-            if elapsed < RETRY_MAX && child.detector.as_mut().is_some_and(Detector::is_deadlocked) {
-                let Child { number, job, pid, started, .. } = self.children.remove(index);
+            let may_retry = child.first_deadlock.is_none_or(|at| at.elapsed() < RETRY_MAX);
+            if may_retry && child.detector.as_mut().is_some_and(Detector::is_deadlocked) {
+                let Child { number, job, pid, first_deadlock, .. } = self.children.remove(index);
                 kill_and_reap(pid);
-                return self.spawn(number, job, started).map(|()| None);
+                return self
+                    .spawn(number, job, first_deadlock.or(Some(Instant::now())))
+                    .map(|()| None);
             }
         }
         Ok(None)

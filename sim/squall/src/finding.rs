@@ -1,0 +1,57 @@
+//! Saves the failure of a test as a finding, if a scenario file can express the test.
+
+use std::path::PathBuf;
+
+use squall_record::{Invocation, RunRecord, Selection};
+use squall_scenario::Scenario;
+use squall_scenario::file::write::write;
+use squall_sweep::SweepScenario;
+use squall_sweep::finding::save_run;
+use squall_testbed::{Frontend, PlannedRun, Testbed};
+
+use crate::run::TestOutput;
+use crate::{Test, output};
+
+impl Test {
+    /// Returns the file next to which the findings of this test are, unless its system is defined in code.
+    pub(crate) fn source(&self) -> Option<PathBuf> {
+        let manifest = self.scenario.system.manifests.paths().first().map(|it| it.value.clone());
+        match &self.from_file {
+            Some(scenario) => Some(PathBuf::from(&*scenario.file)),
+            None => Some(self.directory.as_ref()?.join(manifest?)),
+        }
+    }
+
+    /// Returns the path of the finding, and makes it the scenario that the record replays.
+    pub(crate) fn save_finding(
+        &self,
+        testbed: Testbed,
+        mut run: PlannedRun,
+        record: &mut RunRecord,
+    ) -> Option<PathBuf> {
+        let has_code = !self.programs.is_empty()
+            || !self.workloads.is_empty()
+            || !self.checks.is_empty()
+            || self.functions.is_some()
+            || self.operations.is_some();
+        let file = self.source().filter(|_| !has_code)?;
+        let scenario =
+            Scenario { file: file.to_str()?.into(), ..Scenario::clone(&run.plan.scenario) };
+        // An invariant that is written in Rust has no name in a file.
+        Scenario::read(scenario.file.clone(), &write(&scenario, "")).ok()?;
+        run.plan = run.plan.with_reduced_scenario(scenario);
+
+        let source =
+            SweepScenario::new(&file, &Selection::from_variant(self.variant.as_deref()), testbed);
+        let command = record.origin.test.clone().unwrap_or_default().to_string();
+        let saved = save_run(&source, (&run, record), None, (output::file_stem(), &command));
+        let saved = saved
+            .map_err(|why| TestOutput.print(&format!("note: no finding is saved: {why}")))
+            .ok()?;
+
+        let invocation = Invocation { program: "squall".to_owned(), ..Invocation::default() };
+        let replay = invocation.replay(&saved.path, &Selection::default(), None);
+        record.origin.replay = saved.has_same_run.then_some(replay);
+        Some(saved.path)
+    }
+}
