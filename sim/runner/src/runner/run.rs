@@ -175,7 +175,8 @@ impl<'a> ScenarioRun<'a> {
                 self.begin_experiment(phase).await;
             }
             let from_us = micros(self.runner.platform.now());
-            self.part(part, number == last, &bounds_sender).await;
+            // The trace of an experiment must not depend on whether another follows it.
+            self.part(part, number == last && !is_tested, &bounds_sender).await;
             if is_tested && !self.end_experiment(part, from_us).await {
                 break;
             }

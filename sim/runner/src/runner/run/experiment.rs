@@ -58,7 +58,7 @@ impl ScenarioRun<'_> {
             phases.get(part.phases.end).filter(|_| !runner.may_skip_experiments)
         {
             let why = format!(
-                "`{}` did not run, because `{}` did not pass",
+                "`{}` did not run, because `{}` ended the run",
                 next.name.value, experiment.name
             );
             self.run_errors.push(Check::EveryStepIsDone.no_answer(why));
