@@ -43,6 +43,7 @@ mod replay;
 mod report;
 mod requested_steps;
 mod requests;
+mod saved_findings;
 mod secrets;
 mod setup;
 mod shell;

@@ -1,0 +1,243 @@
+//! Tests that every command recognizes, keeps and accepts the same findings.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::common::{
+    assert_contains, edit, err, expect_error, expect_status, nginx_directory, out_json, read, run,
+    squall, write,
+};
+
+const HEAD: &str = "scenario: s
+system: {compose: docker-compose.yml}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+invariants: [no-failed-request]
+";
+
+/// Both faults fail the same check with the same signature.
+const EXPERIMENTS: &str = "phases:
+  - {experiment: power, for: 3s, steps: [{power_off: web, for: 2s}], expect: {success: 100%}}
+  - {experiment: kill, for: 3s, steps: [{kill: web, for: 2s}], expect: {success: 100%}}
+  - {experiment: calm, for: 1s}
+";
+
+const POWER: &str = "squall/findings/s-power.yaml";
+
+fn experiments(name: &str) -> PathBuf {
+    let head = HEAD.replace("invariants: [no-failed-request]\n", "");
+    let project = nginx_directory(name, &[("s.yaml", &(head + EXPERIMENTS))]);
+    assert_contains(&run(&project, "run s.yaml", 1), &[POWER, "new: "]);
+    project
+}
+
+fn set_steps(project: &Path, steps: &str) {
+    write(project, "s.yaml", &format!("{HEAD}phases: [{{phase: a, for: 9s, steps: [{steps}]}}]"));
+}
+
+fn append(project: &Path, file: &str, line: &str) -> String {
+    let text = read(project, file) + line + "\n";
+    write(project, file, &text);
+    text
+}
+
+fn count_findings(project: &Path) -> usize {
+    project.join("squall/findings").read_dir().unwrap().count()
+}
+
+#[test]
+fn accepted_experiment_is_known_and_the_later_ones_still_run() {
+    let project = experiments("accepted-experiment");
+    append(&project, POWER, "accepted: there is one replica");
+    let text = run(&project, "run s.yaml", 1);
+    assert_contains(&text, &["known power", "FAIL  kill", "there is one replica"]);
+    assert_contains(&run(&project, "sweep s.yaml --seeds 0..2", 1), &["ONGOING ", "KNOWN "]);
+
+    append(&project, "squall/findings/s-kill.yaml", "accepted: so is this");
+    assert_contains(&run(&project, "run s.yaml", 0), &["known kill", "passed: 3 experiments"]);
+    assert_contains(&run(&project, "sweep s.yaml --seeds 0..2", 0), &["2 of 6 runs; so is this"]);
+    run(&project, "run s.yaml --record r.json", 0);
+    run(&project, "replay r.json", 0);
+    run(&project, &format!("run {POWER}"), 1);
+
+    edit(&project, POWER, "there is one replica", "false");
+    let output = expect_status(&project, "run s.yaml", 1);
+    assert_contains(&err(&output), &["s-power.yaml", "`accepted` needs a reason"]);
+}
+
+#[test]
+fn accepted_finding_hides_no_failure_after_another_fault_or_of_another_check() {
+    const POWER_OFF: &str = "{at: 1s, power_off: web, for: 2s}";
+    let project = nginx_directory("accepted-faults", &[(POWER, "")]);
+    set_steps(&project, POWER_OFF);
+    run(&project, "run s.yaml --record r.json", 1);
+    run(&project, &format!("shrink s.yaml --max-runs 0 --output {POWER}"), 1);
+    append(&project, POWER, "accepted: there is one replica");
+    run(&project, "why r.json", 0);
+
+    for (steps, status) in [
+        (POWER_OFF.to_owned(), 0),
+        ("{at: 4s, power_off: web, for: 3s}".to_owned(), 0),
+        (format!("{POWER_OFF}, {{at: 5s, pause: web, for: 600ms}}"), 0),
+        ("{at: 1s, kill: web, for: 2s}".to_owned(), 1),
+        (format!("{POWER_OFF}, {{at: 5s, kill: web, for: 2s}}"), 1),
+    ] {
+        set_steps(&project, &steps);
+        let text = run(&project, "run s.yaml", status);
+        assert_eq!(text.contains("known: no-failed-request"), status == 0, "{steps}: {text}");
+    }
+
+    // Shrinking keeps the fault that is not accepted.
+    run(&project, "shrink s.yaml", 1);
+    let shrunk = read(&project, "s-shrunk.yaml");
+    assert!(shrunk.contains("kill: web") && !shrunk.contains("power_off"), "{shrunk}");
+
+    // The check also fails without a fault.
+    set_steps(&project, POWER_OFF);
+    edit(
+        &project,
+        "s.yaml",
+        "2/s}]",
+        "2/s}, {name: b, get: 'http://localhost:8080/b', rate: 2/s}]",
+    );
+    edit(&project, "nginx.conf", "location", "location /b { return 500; } location");
+    run(&project, "run s.yaml", 1);
+
+    // The check also fails in an earlier experiment of the series.
+    let kill = "{experiment: kill, for: 3s, steps: [{kill: web, for: 2s}]}";
+    let power = format!("{{experiment: power, for: 4s, steps: [{POWER_OFF}]}}");
+    write(&project, "s.yaml", &format!("{HEAD}phases: [{kill}, {power}]"));
+    run(&project, "run s.yaml --experiment power", 0);
+    run(&project, "run s.yaml --experiment kill --experiment power", 1);
+
+    set_steps(&project, POWER_OFF);
+    edit(&project, "s.yaml", "for: 9s,", "for: 9s, expect: {success: 100%},");
+    assert_contains(&run(&project, "run s.yaml", 1), &["success", "known: no-failed-request"]);
+}
+
+#[test]
+fn accepted_finding_does_not_cover_another_service() {
+    let project = nginx_directory("accepted-service", &[(POWER, "")]);
+    let other = "  other: {image: nginx, x-squall: {use: emulator}, ports: ['8081:80']}";
+    append(&project, "docker-compose.yml", other);
+    let with_target = |target: &str| {
+        set_steps(&project, &format!("{{at: 1s, power_off: {target}, for: 2s}}"));
+        edit(
+            &project,
+            "s.yaml",
+            "2/s}]",
+            "2/s}, {name: b, get: 'http://localhost:8081/', rate: 2/s}]",
+        );
+    };
+    with_target("web");
+    run(&project, &format!("shrink s.yaml --max-runs 0 --output {POWER}"), 1);
+    append(&project, POWER, "accepted: there is one replica");
+
+    for (target, status) in [("web", 0), ("other", 1), ("[web, other]", 1)] {
+        with_target(target);
+        run(&project, "run s.yaml", status);
+    }
+}
+
+#[test]
+fn no_command_replaces_a_saved_scenario() {
+    let project = experiments("findings-kept");
+    run(&project, "sweep s.yaml --seeds 0..1 --shrink", 1);
+    let measured = read(&project, POWER);
+    assert_contains(&measured, &["failed: 10"]);
+    assert_contains(&run(&project, "run s.yaml", 1), &[&format!("ongoing: {POWER}")]);
+    assert_eq!(read(&project, POWER), measured);
+
+    edit(&project, POWER, "failed: 10", "failed: 1");
+    let edited = append(&project, POWER, "# ticket 4711");
+    let output = expect_status(&project, "sweep s.yaml --seeds 0..1 --shrink", 1);
+    assert_contains(&err(&output), &["has been edited", "\"failed\":10"]);
+    expect_error(&project, &format!("shrink {POWER} --output {POWER}"), &["--force"]);
+    assert_eq!(count_findings(&project), 1);
+
+    // Another bug in the same experiment gets its own file.
+    edit(&project, "s.yaml", "{success: 100%}", "{max_latency: < 1us}");
+    assert_contains(&run(&project, "run s.yaml", 1), &["s-power-2.yaml"]);
+    assert_eq!(read(&project, POWER), edited);
+
+    run(&project, &format!("shrink {POWER} --output {POWER} --force --max-runs 0"), 1);
+    assert_contains(&read(&project, POWER), &["Shrunk from", "source: s.yaml"]);
+}
+
+#[test]
+fn run_reports_a_finding_that_no_longer_fails_or_that_only_a_sweep_has_found() {
+    let project = experiments("findings-run");
+    let passing = read(&project, "s.yaml").replace(", expect: {success: 100%}", "");
+    write(&project, "s.yaml", &passing);
+    assert_contains(&run(&project, "run s.yaml", 0), &["s-power.yaml: no longer fails"]);
+
+    set_steps(&project, "{at: 1s, kill: web, for: 2s}");
+    run(&project, "shrink s.yaml --max-runs 0 --output squall/findings/swept.yaml", 1);
+    write(&project, "s.yaml", &passing);
+    assert_contains(&run(&project, "run s.yaml", 1), &["ongoing: squall/findings/swept.yaml"]);
+    assert_eq!(count_findings(&project), 2);
+
+    edit(&project, "squall/findings/swept.yaml", "kill: web", "kill: renamed");
+    assert_contains(&run(&project, "run s.yaml", 0), &["swept.yaml: cannot run: "]);
+}
+
+#[test]
+fn findings_are_neither_read_nor_saved_through_a_symlink_that_leaves_the_project() {
+    let (project, outside) = (experiments("findings-symlink"), tempfile::tempdir().unwrap());
+    write(&project, ".squall-root", "");
+    fs::remove_dir_all(project.join("squall/findings")).unwrap();
+    std::os::unix::fs::symlink(outside.path(), project.join("squall/findings")).unwrap();
+    for line in ["run s.yaml", "sweep s.yaml --seeds 0..1 --shrink"] {
+        assert_contains(
+            &err(&expect_status(&project, line, 1)),
+            &["symlink that leaves its project"],
+        );
+    }
+    assert_eq!(outside.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn credential_in_an_option_is_not_saved() {
+    let project = nginx_directory("findings-credential", &[]);
+    set_steps(&project, "{at: 1s, kill: web, for: 2s}");
+    let setup = "web: curl -s -H 'Authorization: Bearer hunter2x7hunter2x7' http://localhost/";
+    for command in [&["shrink"][..], &["sweep", "--seeds", "0..1", "--shrink"]] {
+        let output = squall(&project, &[command, &["s.yaml", "--setup", setup]].concat());
+        assert_contains(&err(&output), &["not saved", "contains a credential"]);
+    }
+    assert!(!project.join("squall").exists() && !project.join("s-shrunk.yaml").exists());
+}
+
+#[test]
+fn failure_in_the_first_experiment_of_a_series_is_saved_with_the_same_trace() {
+    let head = HEAD.replace("invariants: [no-failed-request]\n", "");
+    let phases = EXPERIMENTS
+        .replacen("power_off", "kill", 1)
+        .replace("1s}\n", "3s, steps: [power_off: web]}");
+    let project = nginx_directory("findings-first", &[("s.yaml", &(head + &phases))]);
+    let json = out_json(&expect_status(&project, "run s.yaml --format json", 1));
+    let trace = json["run"]["trace_hash"].as_str().unwrap();
+
+    assert!(!read(&project, POWER).contains("experiment: calm"));
+    run(&project, &format!("run {POWER} --expect-trace {trace}"), 1);
+}
+
+#[test]
+fn sweep_verifies_the_fix_of_a_built_in_check_that_run_has_saved() {
+    // nginx exits if it cannot resolve its upstream at startup.
+    let scenario = "scenario: s
+system: {compose: docker-compose.yml}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 1/s}]
+phases:
+  - {experiment: reboot, for: 5s, steps: [{kill: api, for: 4s}, {at: 2s, restart: web}]}
+  - {experiment: calm, for: 1s}";
+    let project = nginx_directory("findings-built-in", &[("s.yaml", scenario)]);
+    let api = "    depends_on: [api]\n  api: {image: nginx, x-squall: {use: emulator}}";
+    append(&project, "docker-compose.yml", api);
+    edit(&project, "nginx.conf", "location", "location /api { proxy_pass http://api; } location");
+    assert_contains(&run(&project, "run s.yaml", 1), &["new: "]);
+
+    edit(&project, "docker-compose.yml", "    depends_on", "    restart: always\n    depends_on");
+    assert_contains(&run(&project, "run s.yaml", 0), &["no longer fails"]);
+    let text = run(&project, "sweep s.yaml --seeds 0..80 --shard 0/80", 0);
+    assert_contains(&text, &["FIXED    services-recover"]);
+}
