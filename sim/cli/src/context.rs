@@ -59,8 +59,7 @@ impl Context {
     ) -> Result<Project, Diagnostics> {
         reject_as_scenario(file)?;
         let project = Project::read(file, selection, &self.programs, self.frontend.clone())?;
-        let variant = selection.variant.as_deref();
-        Ok(if self.replays_failure { project } else { project.with_findings(file, variant) })
+        Ok(if self.replays_failure { project } else { project.with_findings(file, selection) })
     }
 
     pub(crate) fn simulated(

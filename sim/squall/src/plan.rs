@@ -119,7 +119,8 @@ impl Test {
         let mut project =
             Project::from_plan(plan, &Selection::default(), programs, Arc::new(TestOutput))?;
         if let Some(file) = self.source() {
-            project = project.with_findings(&file, self.variant.as_deref());
+            project =
+                project.with_findings(&file, &Selection::from_variant(self.variant.as_deref()));
         }
         if project.needs_discovery() {
             if has_additions {

@@ -10,6 +10,7 @@ mod findings;
 mod runs;
 mod search;
 
+use squall_record::sweep::{FailureCounts, FindingStatus};
 use squall_record::{Experiment, ExperimentSet, Invocation, Replay, RunRecord, Verdict};
 
 use crate::{Executor, Stop, SweepScenario};
@@ -100,6 +101,12 @@ pub fn run(
         Some(Verdict::Passed) if is_complete => Verdict::Passed,
         _ => Verdict::Inconclusive,
     };
+    for row in saved.iter_mut().filter(|row| row.status == FindingStatus::Known) {
+        let mut accepted = series.iter().flat_map(|record| &record.summary.accepted);
+        let has_occurred = accepted.any(|it| Some(&it.file) == row.file.as_ref());
+        row.now = FailureCounts { failed: has_occurred.into(), runs: 1 };
+    }
+
     let mut set = ExperimentSet {
         scenario: scenario.name.clone(),
         seed: settings.seed,

@@ -12,6 +12,7 @@ mod trial;
 mod trials;
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepSummary, TrackedFinding,
@@ -21,7 +22,7 @@ use squall_scenario::Scenario;
 use squall_scenario::file::SavedFinding;
 use squall_scenario::file::write::write;
 use squall_testbed::OpenError;
-use squall_testbed::finding::FindingFile;
+use squall_testbed::finding::{FindingFile, system_options};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::SweepScenario;
@@ -48,6 +49,7 @@ pub fn describe(source: &SweepScenario, scenario: &Scenario, signature: String) 
     SavedFinding {
         source: source.file.rsplit('/').next().unwrap_or_default().to_owned(),
         variant: source.selection.variant.clone(),
+        options: system_options(Path::new(&source.file), &source.selection),
         signature,
         failed: None,
         passed: None,
@@ -63,6 +65,11 @@ pub(crate) fn experiments(file: &FindingFile, source: &SweepScenario) -> Option<
     let names = file.scenario.experiments();
     let exist = source.testbed.base().scenario.check_experiments(&names).is_ok();
     (exist && !names.is_empty()).then_some(names)
+}
+
+/// Returns true if a finding was saved with other options, clients, phases or checks than `source` has.
+pub(crate) fn is_stale(file: &FindingFile, source: &SweepScenario) -> bool {
+    file.saved.digest != digest(source, &file.scenario)
 }
 
 /// Returns the row of a saved finding in the result of a command, without counts.
@@ -93,7 +100,7 @@ impl Finding {
         default: &SweepScenario,
         sources: &[SweepScenario],
     ) -> Result<Self, OpenError> {
-        let measured = sources.iter().find(|it| file.saved.digest == digest(it, &file.scenario));
+        let measured = sources.iter().find(|it| !is_stale(&file, it));
         let source = measured.unwrap_or(default);
         let names = experiments(&file, source).filter(|_| source.selection.experiments.is_empty());
         let source = names.map_or_else(|| source.clone(), |names| source.with_experiments(names));
@@ -225,7 +232,7 @@ impl Finding {
 
     /// Returns true if the failure rate was measured with another scenario or other options.
     fn is_stale(&self) -> bool {
-        self.file.saved.digest != digest(&self.source, &self.file.scenario)
+        is_stale(&self.file, &self.source)
     }
 
     /// Returns the other signatures of the finding's check.
@@ -261,7 +268,8 @@ fn counts(failed: u32, passed: u32) -> FailureCounts {
 /// Hashes how the system is tested in the experiments of the finding `file`. Omits the configuration of
 /// the system, which a fix may change, and therefore also what discovery has found.
 fn digest(source: &SweepScenario, file: &Scenario) -> String {
-    let Selection { explore, setup, test, requests, call_fault, .. } = &source.selection;
+    let Selection { explore, setup, test, requests, call_fault, implementations, .. } =
+        &source.selection;
     let mut scenario = Scenario::clone(&source.testbed.base().scenario);
     if !file.experiments().is_empty() {
         scenario.select_experiments(&file.experiments());
@@ -278,7 +286,7 @@ fn digest(source: &SweepScenario, file: &Scenario) -> String {
 
     let mut text = if scenario.is_generated() {
         let requests = Vec::from_iter(requests.iter().map(|it| &it.masked));
-        format!("{explore} {setup:?} {test:?} {requests:?}")
+        format!("{explore} {setup:?} {test:?} {requests:?} {implementations:?}")
     } else {
         format!("{explore} {}", write(&scenario, ""))
     };

@@ -62,9 +62,10 @@ impl SweepScenario {
     /// accepted failure would otherwise end each run before the later experiments.
     pub fn split_at_accepted(self) -> Vec<Self> {
         let accepted = self.testbed.findings().iter().filter(|it| it.saved.accepted.is_some());
-        let accepted = Vec::from_iter(accepted.flat_map(|it| it.scenario.experiments()));
-        let all = self.testbed.base().scenario.experiments().into_iter();
-        let (alone, others): (Vec<_>, Vec<_>) = all.partition(|name| accepted.contains(name));
+        let plan = self.testbed.base();
+        let is_accepted = |name: &String| accepted.clone().any(|it| it.may_occur_in(name, plan));
+        let (alone, others): (Vec<_>, Vec<_>) =
+            plan.scenario.experiments().into_iter().partition(is_accepted);
         if alone.is_empty() || !self.selection.experiments.is_empty() {
             return vec![self];
         }

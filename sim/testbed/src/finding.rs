@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use squall_container::ProjectBoundary;
-use squall_record::{Signature, Summary};
+use squall_record::{Selection, Signature, Summary};
 use squall_scenario::file::{SavedFinding, is_scenario};
 use squall_scenario::{Scenario, ScenarioPlan};
 use squall_view::output::FINDINGS;
@@ -67,9 +67,19 @@ impl FindingFile {
     /// Returns `None` if `scenario` is not a finding. `source` is the plan in which it was found.
     pub fn new(path: PathBuf, scenario: Scenario, source: &ScenarioPlan) -> Option<Self> {
         let saved = scenario.finding.clone()?;
-        let faults = faults::of(&scenario, source);
+        // The earlier experiments only lead to the one that failed.
+        let faults = match scenario.experiments().last() {
+            Some(last) => faults::of_experiment(&scenario, last, source),
+            None => faults::of(&scenario, source),
+        };
         let id = FindingId { signature: saved.signature.clone(), faults };
         Some(Self { path, scenario, saved, id })
+    }
+
+    /// Returns true if an experiment of `source` has the faults of this finding.
+    pub fn may_occur_in(&self, experiment: &str, source: &ScenarioPlan) -> bool {
+        let faults = faults::of_experiment(&source.scenario, experiment, source);
+        self.id.faults.is_subset(&faults) && self.id.faults.is_empty() == faults.is_empty()
     }
 }
 
@@ -79,8 +89,16 @@ pub fn directory(file: &Path) -> Result<PathBuf, String> {
     ProjectBoundary::check_output(&directory).map(|()| directory)
 }
 
-/// Reads the findings of a scenario file and of its `variant`, sorted by name.
-pub(crate) fn read(file: &Path, variant: Option<&str>, project: &Project) -> Vec<FindingFile> {
+/// Returns the value of [`SavedFinding::options`] for a scenario file.
+pub fn system_options(file: &Path, selection: &Selection) -> Vec<String> {
+    let names = selection.files.iter().filter_map(|it| Path::new(it).file_name());
+    let others = names.filter(|name| Some(*name) != file.file_name());
+    let files = others.map(|name| format!("--file {}", name.display()));
+    files.chain(selection.profiles.iter().map(|name| format!("--profile {name}"))).collect()
+}
+
+/// Reads the findings of the system that `selection` selects in a scenario file, sorted by name.
+pub(crate) fn read(file: &Path, selection: &Selection, project: &Project) -> Vec<FindingFile> {
     // Another program, with other invariants, may have written a file. Ignoring it accepts no failure.
     let warn =
         |why: &dyn Display| project.frontend.print(&format!("warning: ignored a finding: {why}"));
@@ -103,6 +121,7 @@ pub(crate) fn read(file: &Path, variant: Option<&str>, project: &Project) -> Vec
         }
     }
 
-    all.retain(|finding| finding.saved.variant.as_deref() == variant);
+    let options = system_options(file, selection);
+    all.retain(|it| it.saved.variant == selection.variant && it.saved.options == options);
     all
 }

@@ -78,10 +78,10 @@ impl Project {
         Ok(project)
     }
 
-    /// Reads the saved findings of a scenario file and of its `variant`.
+    /// Reads the saved findings of the system that `selection` selects in a scenario file.
     #[must_use]
-    pub fn with_findings(self, file: &Path, variant: Option<&str>) -> Self {
-        Self { findings: finding::read(file, variant, &self).into(), ..self }
+    pub fn with_findings(self, file: &Path, selection: &Selection) -> Self {
+        Self { findings: finding::read(file, selection, &self).into(), ..self }
     }
 
     /// Creates a project from a plan that was made with `programs`. Only `selection.explore` still

@@ -173,7 +173,7 @@ impl Testbed {
                 ),
             }
         }
-        Ok(Self(project.with_findings(file, selection.variant.as_deref())))
+        Ok(Self(project.with_findings(file, selection)))
     }
 
     /// Returns the run of a seed, by default of [`Self::default_seed`].

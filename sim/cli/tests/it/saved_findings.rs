@@ -65,6 +65,47 @@ fn accepted_experiment_is_known_and_the_later_ones_still_run() {
 }
 
 #[test]
+fn accepted_finding_applies_to_a_renamed_experiment_and_is_listed_if_it_does_not_occur() {
+    let phases = "phases: [{experiment: power, for: 3s, steps: [{power_off: web, for: 2s}]}, {experiment: calm, for: 1s}]";
+    let project = nginx_directory("accepted-renamed", &[("s.yaml", &format!("{HEAD}{phases}"))]);
+    run(&project, "run s.yaml", 1);
+    append(&project, POWER, "accepted: there is one replica");
+    edit(&project, "s.yaml", "experiment: power", "experiment: outage");
+    assert_contains(&run(&project, "sweep s.yaml --seeds 0..1", 0), &["KNOWN "]);
+
+    edit(&project, "s.yaml", "{power_off: web, for: 2s}", "");
+    assert_contains(
+        &run(&project, "run s.yaml", 0),
+        &["s-power.yaml: is accepted, and did not occur"],
+    );
+}
+
+#[test]
+fn run_reports_a_finding_that_no_longer_fails() {
+    let phases =
+        "phases: [{experiment: a, for: 1s, expect: {success: 100%}}, {experiment: b, for: 1s}]";
+    let head = HEAD.replace("8080/'", "8080/a'");
+    let project = nginx_directory("findings-fixed", &[("s.yaml", &(head + phases))]);
+    edit(&project, "nginx.conf", "location", "location /a { return 500; } location");
+    run(&project, "run s.yaml", 1);
+
+    edit(&project, "nginx.conf", "return 500", "return 200");
+    assert_contains(&run(&project, "run s.yaml", 0), &["s-a.yaml: no longer fails"]);
+}
+
+#[test]
+fn finding_applies_only_with_its_compose_files() {
+    let project = experiments("other-files");
+    append(&project, POWER, "accepted: there is one replica");
+    write(&project, "more.yml", "services: {web: {environment: {A: b}}}");
+    assert_contains(
+        &run(&project, "run s.yaml -f more.yml", 1),
+        &["FAIL  power", "s-power-2.yaml"],
+    );
+    assert_contains(&run(&project, "run s.yaml -f more.yml", 1), &["ongoing: "]);
+}
+
+#[test]
 fn accepted_finding_hides_no_failure_after_another_fault_or_of_another_check() {
     const POWER_OFF: &str = "{at: 1s, power_off: web, for: 2s}";
     let project = nginx_directory("accepted-faults", &[(POWER, "")]);
@@ -164,11 +205,11 @@ fn no_command_replaces_a_saved_scenario() {
 }
 
 #[test]
-fn run_reports_a_finding_that_no_longer_fails_or_that_only_a_sweep_has_found() {
+fn run_reports_a_finding_whose_check_was_removed_or_that_only_a_sweep_has_found() {
     let project = experiments("findings-run");
     let passing = read(&project, "s.yaml").replace(", expect: {success: 100%}", "");
     write(&project, "s.yaml", &passing);
-    assert_contains(&run(&project, "run s.yaml", 0), &["s-power.yaml: no longer fails"]);
+    assert_contains(&run(&project, "run s.yaml", 0), &["the scenario or the options have changed"]);
 
     set_steps(&project, "{at: 1s, kill: web, for: 2s}");
     run(&project, "shrink s.yaml --max-runs 0 --output squall/findings/swept.yaml", 1);

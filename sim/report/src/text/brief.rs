@@ -128,10 +128,14 @@ impl<W: Write> TextReport<W> {
         }
 
         let others = set.findings.iter().skip(findings.len());
-        let others = others.filter(|row| row.status != FindingStatus::Known);
-        let mut lines = Vec::from_iter(others.map(|row| {
-            let file = row.file.as_deref().unwrap_or_default();
-            format!("{file}: {}", row.reason.as_deref().unwrap_or("ongoing"))
+        let mut lines = Vec::from_iter(others.filter_map(|row| {
+            let status = match row.status {
+                // The notes of the verdict list it.
+                FindingStatus::Known if row.now.failed > 0 => return None,
+                FindingStatus::Known => "is accepted, and did not occur",
+                _ => row.reason.as_deref().unwrap_or("ongoing"),
+            };
+            Some(format!("{}: {status}", row.file.as_deref().unwrap_or_default()))
         }));
         let (ran, left) = (set.experiments.len(), set.not_run.len());
         if left > 0 {

@@ -14,6 +14,9 @@ pub struct SavedFinding {
     /// Variant in which the failure was found. The finding applies only to it. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
+    /// The `--file` and `--profile` options with which it was found. The finding applies only with them. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<String>,
     /// Signature of the failure.
     pub signature: String,
     /// Number of measured runs that had this failure. Default: not measured.

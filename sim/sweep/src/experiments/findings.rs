@@ -51,6 +51,17 @@ pub(super) fn try_saved(
             (Verdict::Passed, _) if !summary.accepted.is_empty() => {
                 (row.status, Some("has only a failure that another file accepts".to_owned()))
             }
+            (Verdict::Passed, _)
+                if matches!(job, Job::Series(..)) && finding::is_stale(file, source) =>
+            {
+                (
+                    row.status,
+                    Some("did not occur, but the scenario or the options have changed".to_owned()),
+                )
+            }
+            (Verdict::Passed, _) if summary.faults_had_no_effect => {
+                (row.status, Some("did not occur, but its faults had no effect".to_owned()))
+            }
             (Verdict::Passed, _) => {
                 (row.status, Some("no longer fails; `squall sweep` can verify the fix".to_owned()))
             }

@@ -88,7 +88,14 @@ impl Job {
         let testbed = &source.testbed;
         let run = match self {
             Self::Series(names, seed) => testbed.with_experiments(names.clone()).plan(Some(*seed)),
-            Self::File(index) => testbed.plan_scenario(testbed.findings()[*index].scenario.clone()),
+            Self::File(index) => {
+                // A fix may have changed these settings since the file copied them.
+                let mut scenario = testbed.findings()[*index].scenario.clone();
+                let current = &testbed.base().scenario.system;
+                scenario.system.environment.clone_from(&current.environment);
+                scenario.system.images.clone_from(&current.images);
+                testbed.plan_scenario(scenario)
+            }
         };
         run.map_err(|errors| errors.to_string())
     }

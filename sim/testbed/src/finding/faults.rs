@@ -26,10 +26,20 @@ pub(super) fn of(scenario: &Scenario, plan: &ScenarioPlan) -> BTreeSet<FaultTarg
 
 /// Returns the faults of a failed run. If an experiment failed, omits those of the other experiments.
 pub(super) fn of_failure(plan: &ScenarioPlan, summary: &Summary) -> BTreeSet<FaultTarget> {
-    let mut scenario = Scenario::clone(&plan.scenario);
-    if let Some(last) = summary.experiments.last().filter(|it| it.verdict == Verdict::Failed) {
-        scenario.select_experiments(std::slice::from_ref(&last.name));
+    match summary.experiments.last().filter(|it| it.verdict == Verdict::Failed) {
+        Some(last) => of_experiment(&plan.scenario, &last.name, plan),
+        None => of(&plan.scenario, plan),
     }
+}
+
+/// Like [`of`], without the other experiments.
+pub(super) fn of_experiment(
+    scenario: &Scenario,
+    name: &str,
+    plan: &ScenarioPlan,
+) -> BTreeSet<FaultTarget> {
+    let mut scenario = scenario.clone();
+    scenario.select_experiments(&[name.to_owned()]);
     of(&scenario, plan)
 }
 
