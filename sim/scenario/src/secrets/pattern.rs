@@ -18,7 +18,7 @@ pub(super) const PREFIX_BYTES: usize = 4;
 /// Shorter numbers are trivial.
 const DIGITS_MIN: usize = 6;
 
-/// Shorter sequences of only letters or only digits are likely to be part of other words.
+/// Shorter sequences of letters and digits are likely to be part of other words.
 const UNIQUE_WORD_BYTES: usize = 8;
 
 /// Shorter Base64 text would match unrelated data.
@@ -82,7 +82,7 @@ impl SecretPattern {
         let is_match = match self.scope {
             PatternScope::Anywhere => true,
             PatternScope::WholeWord => {
-                starts_word(before) && !after.starts_with(char::is_alphanumeric)
+                starts_word(before) && !after.starts_with(is_in_word)
                     || is_password_position(before, after)
             }
             PatternScope::PasswordPosition => is_password_position(before, after),
@@ -108,7 +108,11 @@ impl SecretPattern {
             rest.split_at_checked(*length).is_some_and(|(part, after)| {
                 let may_be_cut = after.is_empty() || after.starts_with(['\n', '"', '\'', '`', ')']);
                 let is_cut = after.starts_with(['…', '\u{fffd}']);
-                !is_trivial(part, public) && (is_cut || may_be_cut && !is_short_word(part))
+                let is_part = match is_short_word(part) {
+                    true => is_cut && starts_word(&text[..start]),
+                    false => is_cut || may_be_cut,
+                };
+                is_part && !is_trivial(part, public)
             })
         };
         let length = (PREFIX_BYTES..=common).rev().find(is_truncated)?;
@@ -125,15 +129,16 @@ fn is_trivial(value: &str, public: &BTreeSet<String>) -> bool {
 }
 
 fn is_short_word(value: &str) -> bool {
-    value.len() < UNIQUE_WORD_BYTES
-        && (value.bytes().all(|byte| byte.is_ascii_alphabetic())
-            || value.bytes().all(|byte| byte.is_ascii_digit()))
+    value.len() < UNIQUE_WORD_BYTES && value.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
+fn is_in_word(char: char) -> bool {
+    char.is_alphanumeric() || char == '_'
 }
 
 /// Returns true if `before` ends at a word boundary, or with an escape such as `\n` or `%3A`.
 fn starts_word(before: &str) -> bool {
-    !before.ends_with(char::is_alphanumeric)
-        || matches!(before.as_bytes(), [.., b'\\', _] | [.., b'%', _, _])
+    !before.ends_with(is_in_word) || matches!(before.as_bytes(), [.., b'\\', _] | [.., b'%', _, _])
 }
 
 /// Returns `value` as the content of a JSON string. Encoders differ in which optional escapes they

@@ -79,6 +79,23 @@ fn secrets_with_unicode_escapes_are_masked() {
 }
 
 #[test]
+fn short_password_is_not_masked_within_a_word() {
+    let secrets = from_variables(&[("A_PASSWORD", "order"), ("B_PASSWORD", "port1")]);
+    for text in [
+        "reorder the orders",
+        "order_id",
+        "my_order",
+        "report1",
+        "port12",
+        "the border…",
+        "disorde…",
+    ] {
+        assert_eq!(secrets.masked(text), text);
+    }
+    assert_eq!(secrets.masked("AUTH port1; -porder"), "AUTH ${B_PASSWORD}; -p${A_PASSWORD}");
+}
+
+#[test]
 fn trivial_secrets_are_masked_only_in_password_positions() {
     let secrets = from_variables(&[
         ("A_PASSWORD", "postgres"),
