@@ -1,6 +1,6 @@
 //! Converts PodDisruptionBudgets, and checks that label selectors match some pod.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use squall_container::notes::PlanningNotes;
@@ -42,6 +42,7 @@ pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<D
 /// Checks references between objects, such as whether the selectors of Services and
 /// PodDisruptionBudgets match any pod.
 pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &PlanningNotes) {
+    let mut missing = BTreeSet::new();
     for object in objects {
         let field = object.root(notes).at("spec");
         let namespace = &object.namespace;
@@ -79,7 +80,7 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
         }
         let declared = documents::namespace_labels(objects, namespace).is_some();
         let builtin = ["", "default", "kube-system", "kube-public", "kube-node-lease"];
-        if !declared && !builtin.contains(&namespace.as_str()) {
+        if !declared && !builtin.contains(&namespace.as_str()) && missing.insert(namespace) {
             let message = format!("no manifest creates the namespace {namespace}");
             let help = "it must already exist in a real cluster; Squall assumes that it does";
             let field = object.root(notes).at("metadata.namespace");
