@@ -199,6 +199,11 @@ impl Compose {
         };
         try_join_all(to_start.into_iter().map(|host| self.inner.start_manually(host))).await?;
         try_join_all(removed.iter().map(|&host| self.inner.stop(host))).await?;
+
+        // Another step may have started a container during its grace period.
+        let is_up = |host: &&HostId| self.inner.lock().member(**host).is_some_and(|it| it.is_up());
+        try_join_all(removed.iter().filter(is_up).map(|&host| self.inner.stop(host))).await?;
+
         {
             let state = &mut *self.inner.lock();
             let gone = state.members.extract_if(.., |member| removed.contains(&member.host));

@@ -108,6 +108,14 @@ fn power_loss_during_the_boot_after_a_power_loss() {
     }
 }
 
+#[test]
+#[needs(GUESTS)]
+fn start_during_the_removal_of_a_replica() {
+    let steps =
+        ["{at: 0ms, scale: {db: 2}}", "{at: 1s, scale: {db: 0}}", "{at: 1350ms, power_on: db}"];
+    run("compose", COMPOSE, &steps.map(str::to_owned), 0).unwrap();
+}
+
 /// Generates steps that are close enough to arrive while a container starts or stops.
 fn steps(
     specific: &[&'static str],
