@@ -128,7 +128,7 @@ pub(super) fn is_password_position(before: &str, after: &str) -> bool {
         }
     }
     let unquoted = before.trim_end_matches(['"', '\'', '\\']);
-    if [" -p", " -a ", "IDENTIFIED BY "].iter().any(|option| unquoted.ends_with(option)) {
+    if [" -p", " -a", " -a ", "IDENTIFIED BY "].iter().any(|option| unquoted.ends_with(option)) {
         return true;
     }
     let head = before.trim_end_matches(['=', ':', ' ', '"', '\'', '\\', ',']);

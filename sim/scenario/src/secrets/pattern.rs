@@ -108,8 +108,10 @@ impl SecretPattern {
             rest.split_at_checked(*length).is_some_and(|(part, after)| {
                 let may_be_cut = after.is_empty() || after.starts_with(['\n', '"', '\'', '`', ')']);
                 let is_cut = after.starts_with(['…', '\u{fffd}']);
+                let is_word = part.bytes().all(|it| it.is_ascii_alphabetic())
+                    || part.bytes().all(|it| it.is_ascii_digit());
                 let is_part = match is_short_word(part) {
-                    true => is_cut && starts_word(&text[..start]),
+                    true => starts_word(&text[..start]) && (is_cut || may_be_cut && !is_word),
                     false => is_cut || may_be_cut,
                 };
                 is_part && !is_trivial(part, public)
