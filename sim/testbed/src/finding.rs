@@ -91,10 +91,16 @@ pub fn directory(file: &Path) -> Result<PathBuf, String> {
 
 /// Returns the value of [`SavedFinding::options`] for a scenario file.
 pub fn system_options(file: &Path, selection: &Selection) -> Vec<String> {
-    let names = selection.files.iter().filter_map(|it| Path::new(it).file_name());
-    let others = names.filter(|name| Some(*name) != file.file_name());
-    let files = others.map(|name| format!("--file {}", name.display()));
-    files.chain(selection.profiles.iter().map(|name| format!("--profile {name}"))).collect()
+    let absolute = |path: &Path| std::path::absolute(path).unwrap_or_default();
+    let source = absolute(file);
+    let directory = source.parent().unwrap_or(&source);
+
+    let others =
+        selection.files.iter().map(|it| absolute(Path::new(it))).filter(|it| *it != source);
+    let files =
+        others.map(|it| format!("--file {}", it.strip_prefix(directory).unwrap_or(&it).display()));
+    let profiles = BTreeSet::from_iter(&selection.profiles);
+    files.chain(profiles.iter().map(|name| format!("--profile {name}"))).collect()
 }
 
 /// Reads the findings of the system that `selection` selects in a scenario file, sorted by name.
