@@ -243,7 +243,7 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     let printed = unwrapped(&out(&run));
     assert!(printed.contains("web: the real python"), "{printed}");
     assert!(printed.contains("GET http://localhost:8080/: status 404"), "{printed}");
-    let parts = ["base image: `python", "packages come from the local machine, not from python:3"];
+    let parts = ["web: the real python", "packages come from the local machine, not from python:3"];
     assert_contains(&printed, &parts);
 
     let scenario = |value: &str| {

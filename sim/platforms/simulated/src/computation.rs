@@ -52,7 +52,7 @@ impl Computations {
         ComputationOptions { declared, report, ..ComputationOptions::default() }
     }
 
-    /// Returns a note for the verdict line about the longest undeclared computation of each service.
+    /// Returns a note about the longest undeclared computation of each service.
     pub(crate) fn notes(&self, plan: &ScenarioPlan) -> Vec<String> {
         let mut notes = Vec::new();
         for (service, (mut computation, at)) in std::mem::take(&mut *self.longest.lock()) {

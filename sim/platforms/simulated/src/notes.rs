@@ -8,7 +8,7 @@ use squall_engine::WrongPort;
 use squall_engine::observe::{SocketCall, SocketOperation};
 use squall_host::net::LOCALHOST_V6;
 use squall_record::untrusted::{list_names, one_line};
-use squall_record::{Failure, HttpResult, Pods, RunRecord};
+use squall_record::{Event, Failure, HttpResult, Pods, RunRecord};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use crate::contacts::UnknownNames;
@@ -103,24 +103,37 @@ pub(crate) fn preemption_note(
     counts: &BTreeMap<String, u32>,
     are_explicit: bool,
 ) -> Option<String> {
+    let preempted = counts.iter().filter(|(_, times)| **times > 0);
     let per_host =
-        counts.iter().map(|(host, times)| format!("{} in {host}", format_count((*times).into())));
-    let per_host = per_host.collect::<Vec<_>>().join(", ");
+        preempted.map(|(host, times)| format!("{} in {host}", format_count((*times).into())));
+    let preemptions = match Vec::from_iter(per_host).join(", ") {
+        per_host if per_host.is_empty() => "no thread was preempted".to_owned(),
+        per_host => format!("threads were preempted {per_host}"),
+    };
+
     let hint = if are_explicit {
         "`preemptions` allows no others"
     } else {
         "each seed selects different ones, and `stress` adds more"
     };
-    (!per_host.is_empty()).then(|| {
-        format!(
-            "threads were preempted {per_host}; data races can appear only at preemption points; {hint}"
-        )
-    })
+    (!counts.is_empty())
+        .then(|| format!("{preemptions}; data races can appear only at preemption points; {hint}"))
+}
+
+/// Returns true if the system did not start, a probe failed, or a phase's check failed in a run with a restart.
+pub(crate) fn may_depend_on_startup_time(record: &RunRecord) -> bool {
+    let mut expectations = record.summary.phases.iter().flat_map(|phase| &phase.expectations);
+    let has_failed = expectations.any(|it| it.passed == Some(false));
+
+    record.ended_us.is_none()
+        || record
+            .events
+            .iter()
+            .any(|it| it.event == Event::Unhealthy || (has_failed && it.event.ends_processes()))
 }
 
 fn format_count(times: u64) -> String {
     match times {
-        0 => "never".to_owned(),
         1 => "once".to_owned(),
         times => format!("{times} times"),
     }

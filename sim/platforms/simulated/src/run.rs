@@ -336,13 +336,16 @@ impl RunObservers {
             host: point.host.as_str().into(),
             is_applied: point.is_applied,
         }));
+        let depends_on_startup = notes::may_depend_on_startup_time(record);
         let (summary, counts) = (&mut record.summary, self.preemptions.counts_by_host());
         let are_explicit = plan.scenario.system.preemptions.is_some();
         summary.verbose_notes.extend(notes::preemption_note(&counts, are_explicit));
         let of_servers = wrong_ports.iter().filter(|wrong| !wrong.listens.is_empty());
         summary.notes.extend(of_servers.map(notes::describe_wrong_port));
         summary.notes.extend(self.computations.unmatched_notes());
-        summary.notes.extend(self.startup_times.note(&summary.startups));
+        let notes =
+            if depends_on_startup { &mut summary.notes } else { &mut summary.verbose_notes };
+        notes.extend(self.startup_times.note(&summary.startups));
         summary.computation_notes = self.computations.notes(plan);
         if let Some(requests) = &self.guest_requests {
             requests.lock().add_to(record, options.records_exchanges);

@@ -87,12 +87,7 @@ fn installed(
     };
     // Load errors are reported later, together with the container's other diagnostics.
     let args = find_installed(&command, context).unwrap_or(command);
-    let interpreter = args.first().filter(|first| !images::interpreter_names(first).is_empty());
-    let mut ignored = Vec::from_iter(interpreter.map(|program| {
-        let instead = spec.image.as_ref().map(|image| format!(", not from {image}"));
-        let instead = instead.unwrap_or_default();
-        format!("base image: `{program}` and its packages come from the local machine{instead}")
-    }));
+    let mut ignored = Vec::new();
     let program = args.first().map_or("", |first| images::file_name(first));
     if spec.has_read_only_root && NEEDS_WRITABLE_ROOT.contains(&program) {
         ignored.push(format!(

@@ -103,13 +103,25 @@ impl ContainerImplementation {
             Self::Skipped => Implementation::Skipped,
         };
         let executable = info.program.as_ref().or(process.args.first()).filter(|_| self.is_real());
+
+        let is_interpreter = |it: &&String| {
+            matches!(self, Self::Installed) && !crate::images::interpreter_names(it).is_empty()
+        };
+        let packages = executable.filter(is_interpreter).map(|program| {
+            let instead = image.as_ref().map(|image| format!(", not from {image}"));
+            format!(
+                "`{program}` and its packages come from the local machine{}",
+                instead.unwrap_or_default()
+            )
+        });
+
         ContainerInfo {
             name,
             image,
             implementation,
             program: executable.map_or(self.program(), String::as_str).to_owned(),
             version: None,
-            assumed: info.assumptions.clone(),
+            assumed: info.assumptions.iter().cloned().chain(packages).collect(),
         }
     }
 }

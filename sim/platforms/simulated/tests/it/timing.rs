@@ -93,7 +93,9 @@ phases: [{phase: start, for: 4s, load: off}, {phase: deploy, for: 6s, load: on, 
 ";
     let record = run("startup", 1, "startup: {web: 3s}", scenario);
     assert!((35..=43).contains(&failed(&record)), "{}", failed(&record));
-    assert!(record.summary.notes.concat().contains("assumed startup time: web 3.0 s (set)"));
+    assert!(
+        record.summary.verbose_notes.concat().contains("assumed startup time: web 3.0 s (set)")
+    );
     let [interval] = &record.fault_intervals()[..] else { panic!("{:?}", record.events) };
     assert_eq!(interval.event.event, ProcessAction::Recreate.into());
     assert!((400_000..1_200_000).contains(&(interval.to_us.unwrap() - interval.from_us)));
