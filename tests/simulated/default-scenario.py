@@ -41,27 +41,29 @@ class Project:
     proxy: str = ""
     status: int = 201
     seeds: tuple = (1,)
+    # Whether an earlier experiment also finds the bug.
+    keeps_going: bool = False
 
 
 PROJECTS = {
     "correct": Project(),
     "correct-worker": Project("queue-idempotent", backend="worker"),
     "correct-proxy": Project(proxy="error timeout"),
-    "ack-first": Project("ack-first", ("api acknowledges a write that it never sends to redis", "FAIL kill api")),
-    "swallow": Project("swallow", ("api acknowledges a write that it never sends to redis", "FAIL kill redis")),
-    "lost-update": Project("lost-update", ("FAIL no faults, 4 concurrent", "overwrite each other's writes in redis"), seeds=(1, 2, 3)),
-    "queue-pop": Project("queue-pop", ("worker loses an item that it received from redis", "FAIL kill worker"), "worker"),
-    "accepted": Project("queue-pop", ("worker loses an item",), "worker", has_openapi=False, status=202),
-    "queue-redeliver": Project("queue-redeliver", ("duplicated", "repeats a write"), "worker"),
-    "retry": Project("retry", ("api repeats a write, and ledger applies it again", "FAIL partition"), "ledger"),
-    "reset-retry": Project("reset-retry", ("duplicated", "api repeats a write"), seeds=(1, 2, 3)),
-    "proxy-retry": Project(report=("duplicated", "proxy repeats a write"), proxy="error timeout non_idempotent"),
+    "ack-first": Project("ack-first", ("api received a write, and never forwarded it", "FAIL kill api"), keeps_going=True),
+    "swallow": Project("swallow", ("api received a write, and never forwarded it", "FAIL kill redis")),
+    "lost-update": Project("lost-update", ("FAIL no faults, 4 concurrent", "stored the values in redis again, and omitted one"), seeds=(1, 2, 3)),
+    "queue-pop": Project("queue-pop", ("worker received a write, and never forwarded it", "FAIL kill worker"), "worker", keeps_going=True),
+    "accepted": Project("queue-pop", ("worker received a write",), "worker", has_openapi=False, status=202),
+    "queue-redeliver": Project("queue-redeliver", ("duplicated", "sent the same write again", "FAIL kill worker"), "worker", keeps_going=True),
+    "retry": Project("retry", ("api sent the same write again, to ledger", "FAIL partition"), "ledger"),
+    "reset-retry": Project("reset-retry", ("duplicated", "api sent the same write again"), seeds=(1, 2, 3)),
+    "proxy-retry": Project(report=("duplicated", "proxy sent the same write again"), proxy="error timeout non_idempotent"),
     "dual-write": Project("dual-write", (" lost",), seeds=(1, 2, 3)),
-    "snapshots-only": Project(report=("redis acknowledges a write before it stores it", "FAIL kill redis", "`appendonly yes`"), redis=""),
+    "snapshots-only": Project(report=("redis stopped before a write appeared in any of its files", "FAIL kill redis", "`appendonly yes`"), redis=""),
     "everysec": Project(report=("FAIL power loss of redis", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3)),
     "no-fsync": Project("file", ("wrote it to /data/orders", "FAIL power loss of api"), seeds=(1, 2, 3)),
-    "no-volume": Project(report=("redis loses its data when its container is replaced", "keep /data"), has_volume=False),
-    "no-openapi": Project("swallow", ("api acknowledges a write that it never sends",), has_openapi=False),
+    "no-volume": Project(report=("the replacement of the container of redis", "wrote it to /data"), has_volume=False),
+    "no-openapi": Project("swallow", ("api received a write, and never forwarded it",), has_openapi=False),
 }
 
 
@@ -105,6 +107,7 @@ def write(directory, project):
 
 def is_as_expected(directory, project, seed):
     command = [SQUALL, "run", ".", "--seed", str(seed), "--jobs", "1"] + ["--request", REQUEST] * (not project.has_openapi)
+    command += ["--keep-going"] * project.keeps_going
     done = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, text=True)
     report = " ".join(done.stdout.split())
     parts = project.report or ("Writes with POST /orders",)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Anomaly, Dependency, RequestRecord};
+use squall_record::{Anomaly, AnomalyKind, Dependency, RequestRecord};
 
 /// The result of checking an invariant, with its metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +52,12 @@ impl InvariantResult {
     pub fn metric(mut self, name: &str, value: impl TryInto<i64>) -> Self {
         let value = value.try_into().unwrap_or(i64::MAX);
         self.metrics.insert(name.to_owned(), value);
+        self
+    }
+
+    /// Adds `count` violations of a known kind. Reports then look for their cause, as for a history checker.
+    pub fn anomaly(mut self, kind: AnomalyKind, class: &str, count: usize) -> Self {
+        self.anomalies.push(Anomaly { kind, class: class.to_owned(), count, writes: Vec::new() });
         self
     }
 

@@ -8,8 +8,7 @@ const MESSAGE_BYTES_MAX: usize = 500;
 /// Number of log lines that are reported with a violation.
 const EXCERPT_LINES: usize = 10;
 
-/// The last output of a process omits lines that precede its final line by more than this, because
-/// they may predate a restart.
+/// The last output of a process omits lines that are older than this, because they need not concern its exit.
 pub const LAST_LINES_WINDOW_US: u64 = 1_000_000;
 
 const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "exception"];
@@ -37,14 +36,17 @@ pub fn error_message(output: &str) -> String {
     }
 }
 
-/// Returns an excerpt of a container's log until `at_us`, and the error message in it.
+/// Returns an excerpt of a container's log just before `at_us`, and the error message in it.
 pub(crate) fn last_output(record: &RunRecord, container: &Name, at_us: u64) -> (String, String) {
-    let lines = record.log.output().filter(|line| line.host == *container && line.at_us <= at_us);
-    let lines = Vec::from_iter(lines);
-    let Some(last) = lines.last() else { return Default::default() };
-    let recent = lines.partition_point(|line| line.at_us + LAST_LINES_WINDOW_US <= last.at_us);
-    let lines = &lines[recent.min(lines.len().saturating_sub(EXCERPT_LINES))..];
-    excerpt_and_message(&Vec::from_iter(lines.iter().map(|it| &*it.text)))
+    let period_us = at_us.saturating_sub(LAST_LINES_WINDOW_US)..=at_us;
+    let lines =
+        record.log.output().filter(|it| it.host == *container && period_us.contains(&it.at_us));
+    let lines = Vec::from_iter(lines.map(|it| it.text.as_str()));
+
+    match record.exit_error(container, at_us) {
+        Some(error) => (excerpt_and_message(&[&lines[..], &[error]].concat()).0, error.to_owned()),
+        None => excerpt_and_message(&lines),
+    }
 }
 
 /// Returns an excerpt of the end of a log, and its error message. The excerpt is the last lines,

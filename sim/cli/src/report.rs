@@ -36,7 +36,7 @@ Examples:
   squall report run.json --html run.html
   squall report run.json --history jsonl --client transfers --client accounts
   squall report run.json --history edn > history.edn
-  squall report run.json --history text              show the first invariant violation
+  squall report run.json --history text              show the first violation
   squall report run.json --history svg --around 12.5s > history.svg
 
 Exit status: 0, or 2 if `--history` finds no requests";
@@ -63,22 +63,22 @@ pub(crate) fn report(args: &ReportArgs, invocation: &Invocation) -> CommandResul
     if let Some(format) = args.history.history {
         return history::print(&record, format, &args.history);
     }
-    args.reports.write(&record)?;
+    args.reports.write(&record, &[])?;
     if args.reports.all().next().is_none() {
         check_stdout(args.output.report().record(&record))?;
     }
     Ok(CommandExit::Passed)
 }
 
-type WriteReport = fn(&mut BufWriter<File>, &RunRecord) -> io::Result<()>;
+type WriteReport = fn(&mut BufWriter<File>, &RunRecord, &[&RunRecord]) -> io::Result<()>;
 
 impl ReportOutputs {
     fn all(&self) -> impl Iterator<Item = (&Path, OutputFormat, WriteReport)> {
         let all: [(_, _, WriteReport); 4] = [
-            (&self.html, OutputFormat::HTML, page::write),
-            (&self.junit, OutputFormat::JUNIT, junit::write),
-            (&self.markdown, OutputFormat::MARKDOWN, markdown::write),
-            (&self.perfetto, OutputFormat::PERFETTO, perfetto::write),
+            (&self.html, OutputFormat::HTML, page::write_runs),
+            (&self.junit, OutputFormat::JUNIT, |out, record, _| junit::write(out, record)),
+            (&self.markdown, OutputFormat::MARKDOWN, |out, record, _| markdown::write(out, record)),
+            (&self.perfetto, OutputFormat::PERFETTO, |out, record, _| perfetto::write(out, record)),
         ];
         all.into_iter().filter_map(|(file, format, write)| Some((file.as_deref()?, format, write)))
     }
@@ -105,10 +105,15 @@ impl ReportOutputs {
         self.html.is_some()
     }
 
-    /// Writes all requested reports. Prints any errors.
-    pub(crate) fn write(&self, record: &RunRecord) -> Result<(), CommandExit> {
+    /// Writes all requested reports. Prints any errors. `others` are the other runs of a set of experiments.
+    pub(crate) fn write(
+        &self,
+        record: &RunRecord,
+        others: &[&RunRecord],
+    ) -> Result<(), CommandExit> {
         let results = self.all();
-        let results = results.map(|(file, _, write)| files::write(file, |out| write(out, record)));
+        let results =
+            results.map(|(file, _, write)| files::write(file, |out| write(out, record, others)));
         // Continue with the other reports if one fails.
         results.fold(Ok(()), Result::and)
     }

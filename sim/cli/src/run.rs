@@ -126,17 +126,21 @@ fn finish(
 ) -> Result<(), CommandExit> {
     // The second run must not see the files.
     let compared = second.map(|it| it.compare(&record.summary, args.trace.as_deref()));
-    write_files(args, record)?;
+    write_files(args, record, &[])?;
     check_stdout(printed)?;
     compared.transpose()?;
     replay::check_run(args, record)
 }
 
-fn write_files(args: &RunArgs, record: &RunRecord) -> Result<(), CommandExit> {
+fn write_files(
+    args: &RunArgs,
+    record: &RunRecord,
+    others: &[&RunRecord],
+) -> Result<(), CommandExit> {
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, record))?;
     }
-    args.reports.write(record)
+    args.reports.write(record, others)
 }
 
 /// Points out an outdated `expected`, for example after the failure has been fixed.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use squall_record::{ActivityExcerpt, RequestTrace, RunRecord, Signature};
 use squall_report::activity;
-use squall_report::failure::FailureExplanation;
+use squall_report::failure::{FailureExplanation, changes_before};
 use squall_report::request_trace::{self, failure_request, first_failed, slowest};
 use squall_runner::RunOptions;
 use squall_sweep::add_traces;
@@ -120,7 +120,12 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
         Some(failure) => failure.activity(),
         None => trace.map(|trace| activity::for_request(&record, trace)).unwrap_or_default(),
     };
-    print(args.format, &Explanation { failure: failure.as_ref(), request, trace, activity })?;
+    let changes = request.filter(|_| failure.is_none()).map(|index| changes_before(&record, index));
+    let changes = changes.unwrap_or_default();
+    print(
+        args.format,
+        &Explanation { failure: failure.as_ref(), request, trace, changes, activity },
+    )?;
     if let Some(file) = &args.svg {
         let trace = value.map(|value| &value.trace).or(trace);
         let trace =
@@ -174,6 +179,8 @@ struct Explanation<'a> {
     #[serde(flatten)]
     trace: Option<&'a RequestTrace>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     activity: Vec<ActivityExcerpt>,
 }
 
@@ -184,7 +191,9 @@ fn print(format: Format, explanation: &Explanation<'_>) -> Result<(), CommandExi
             let trace = explanation.trace.map(request_trace::text);
             let rows = activity::text(&explanation.activity);
             let activity = (!rows.is_empty()).then(|| format!("Activity of the targets:\n{rows}"));
-            let parts = [failure, trace, activity].into_iter().flatten();
+            let changes = explanation.changes.join("\n  ");
+            let changes = (!changes.is_empty()).then(|| format!("What changed:\n  {changes}\n"));
+            let parts = [failure, trace, changes, activity].into_iter().flatten();
             std::io::stdout().write_all(Vec::from_iter(parts).join("\n").as_bytes())
         }
         Format::Json => output::print_json(explanation),

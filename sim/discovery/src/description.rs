@@ -1,6 +1,6 @@
 //! Describes the default scenario.
 
-use squall_record::untrusted::{list_names, one_line};
+use squall_record::untrusted::{list_names, one_line, sentence};
 use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
 
@@ -29,7 +29,7 @@ pub(crate) fn describe(plan: &ScenarioPlan, found: &Discovery) -> String {
             _ => format!("GET {url}{host} reaches {}.", services.join(", ")),
         }
     });
-    let details = details.chain(found.workload.notes.iter().cloned());
+    let details = details.chain(found.workload.notes.iter().map(|note| sentence(note, &[])));
     let lines = summary.into_iter().chain([String::new()]).chain(details);
     Vec::from_iter(lines.map(|line| one_line(&line, LINE_CHARS_MAX)))
         .join("\n")

@@ -27,6 +27,8 @@ pub struct Entry<'a> {
     pub attempts: usize,
     /// Whether the source is one execution of a command. A container's main process may restart.
     pub is_command: bool,
+    /// Whether a program reported the operation. Otherwise Squall has numbered its process.
+    is_reported: bool,
 }
 
 impl<'a> History<'a> {
@@ -36,8 +38,9 @@ impl<'a> History<'a> {
         let entries = selected.filter_map(|(id, request)| {
             let operation = request.operation.as_deref()?;
             let attempts = count_attempts(&requests[..id], request, operation);
-            let is_command = request.is_reported() && operation.source != request.client;
-            Some(Entry { id, operation, completed_us: request.ended_us(), attempts, is_command })
+            let (is_reported, completed_us) = (request.is_reported(), request.ended_us());
+            let is_command = is_reported && operation.source != request.client;
+            Some(Entry { id, operation, completed_us, attempts, is_command, is_reported })
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
         entries.sort_by_key(|entry| entry.invoke_index);
@@ -54,6 +57,7 @@ impl<'a> History<'a> {
             completed_us: operation.invoked_us,
             attempts: 1,
             is_command: true,
+            is_reported: true,
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
         entries.sort_by_key(|entry| entry.invoke_index);
@@ -122,7 +126,9 @@ impl fmt::Display for Entry<'_> {
         if !self.key.is_null() {
             write!(f, " of key {}", short(&self.key))?;
         }
-        write!(f, " by {}/{}", self.source, self.process)?;
+        if self.is_reported {
+            write!(f, " by {}/{}", self.source, self.process)?;
+        }
         if let Some(node) = &self.node {
             write!(f, " on {node}")?;
         }

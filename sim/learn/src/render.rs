@@ -216,9 +216,9 @@ fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
 }
 
 fn note(collection: &VerifiedCollection) -> String {
-    let VerifiedCollection { name, write, read_back, .. } = collection;
+    let VerifiedCollection { write, read_back, .. } = collection;
     let mut note = format!(
-        "write-{name} adds items with {}, and read-{name} reads their `{}` back with {}",
+        "{} adds items, and their `{}` is read back with {}",
         write.name(),
         read_back.path.key(),
         read_back.step.name()

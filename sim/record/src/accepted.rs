@@ -53,6 +53,8 @@ fn reports_only_failed_tests(result: &Invariant) -> bool {
 
 impl fmt::Display for AcceptedFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "known: {} failed, which {} accepts: {}", self.check, self.file, self.reason)
+        let check = self.check.to_string();
+        let check = crate::describe_check(&check);
+        write!(f, "known: {check}: failed, which {} accepts: {}", self.file, self.reason)
     }
 }

@@ -57,6 +57,29 @@ impl RunRecord {
             sample.into_iter().take(SAMPLE_MAX).map(move |index| (anomaly, index))
         })
     }
+
+    /// If a read had a wrong total, returns a sample of the earlier requests that can have been applied in
+    /// part or twice: the last that failed, and the slowest.
+    pub fn suspect_transfers(&self) -> Vec<usize> {
+        const SAMPLE_MAX: usize = 16;
+        let mut checks = self.summary.invariants.iter();
+        let check =
+            checks.find(|it| it.anomalies.iter().any(|it| it.kind == AnomalyKind::WrongTotal));
+        let Some(read) = check.and_then(|it| self.requests.get(*it.blames.iter().max()?)) else {
+            return Vec::new();
+        };
+
+        let earlier = self.requests.iter().enumerate().filter(|(_, it)| {
+            it.sent_us < read.ended_us()
+                && !it.is_reported()
+                && it.operation.as_ref().is_none_or(|it| it.f.as_str() != "read")
+        });
+        let (mut slowest, failed): (Vec<_>, Vec<_>) = earlier.partition(|(_, it)| it.is_ok());
+        slowest.sort_by_key(|(_, it)| it.latency_us);
+
+        let samples = [failed, slowest].map(|all| all.into_iter().rev().take(SAMPLE_MAX));
+        samples.into_iter().flatten().map(|(index, _)| index).collect()
+    }
 }
 
 /// Describes the anomalies. `{:#}` omits their number.

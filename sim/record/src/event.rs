@@ -131,7 +131,7 @@ impl fmt::Display for Event {
                 write!(f, "`{program}` crashed with {signal}")
             }
             Self::InitAborted => f.write_str("the main process aborted"),
-            Self::Unhealthy => f.write_str("Unhealthy: container will be restarted"),
+            Self::Unhealthy => f.write_str("a liveness or startup probe failed"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
             Self::Fault { description: text, .. }
             | Self::Healed(text)

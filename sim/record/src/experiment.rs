@@ -89,12 +89,6 @@ impl RunRecord {
     pub fn nondeterminism(&self) -> &[String] {
         self.experiment_set.as_ref().map_or(&self.summary.nondeterminism, |it| &it.nondeterminism)
     }
-
-    /// Returns the scope and the notes on computations, which follow the verdict.
-    pub fn verdict_suffix(&self) -> String {
-        let notes = self.summary.computation_notes.iter();
-        notes.fold(self.scope().verdict_suffix(), |suffix, note| format!("{suffix}; {note}"))
-    }
 }
 
 impl Summary {

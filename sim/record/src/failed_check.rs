@@ -58,6 +58,11 @@ impl FailedCheck {
     }
 }
 
+/// Returns the name of a check for a report. A default scenario has the checker `set`, which its user never named.
+pub fn describe_check(name: &str) -> &str {
+    if name == "set" { "no write is lost or duplicated" } else { name }
+}
+
 impl fmt::Display for FailedCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.phase {

@@ -51,6 +51,11 @@ impl<'a> FaultInterval<'a> {
         std::iter::once(self.event).chain(self.other_targets.iter().copied())
     }
 
+    /// Describes the fault with all its targets: `api, db killed`.
+    pub fn describe(&self) -> String {
+        TimedEvent { host: self.host_list().as_str().into(), ..self.event.clone() }.describe()
+    }
+
     /// Returns the names of the targets: `api, db`.
     pub fn host_list(&self) -> String {
         Vec::from_iter(self.events().map(|one| one.host.as_str())).join(", ")

@@ -28,6 +28,7 @@
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request or value through the system |
+//! | [`value_trace`] | what the trace of a lost or duplicated value shows |
 //! | [`dump`] | the state of guest processes, for debugging |
 //! | [`origin`] | the scenario's description, its containers and its fingerprint |
 //! | `selection` | the options that select a variant, the system and the workload |
@@ -82,6 +83,7 @@ pub mod test_timing;
 pub mod text;
 pub mod timed_event;
 pub mod untrusted;
+pub mod value_trace;
 pub mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,7 +101,7 @@ pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
 pub use experiment::{Experiment, ExperimentSet};
-pub use failed_check::FailedCheck;
+pub use failed_check::{FailedCheck, describe_check};
 pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
 pub use leader::{FailoverCounts, Leader};
@@ -113,7 +115,7 @@ pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use rejected_syscall::{RejectedSyscall, RejectionKind};
 pub use replay::{Invocation, Replay, TestReplay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
-pub use request_trace::{RequestTrace, ValueTrace};
+pub use request_trace::RequestTrace;
 pub use scope::{Access, Scope};
 pub use selection::{RequestOption, Selection, option_words};
 pub use signature::{Signature, Symptom};
@@ -126,6 +128,7 @@ pub use summary::{
 };
 pub use test_timing::{TestTimes, TestTiming};
 pub use timed_event::{TimedEvent, micros};
+pub use value_trace::{ValueCause, ValueTrace};
 pub use view::PhaseView;
 
 /// Everything recorded during a run.

@@ -4,6 +4,34 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
 
+const ERROR_WORDS: [&str; 13] = [
+    "error",
+    "exception",
+    "fatal",
+    "panic",
+    "emerg",
+    "failed",
+    "refused",
+    "denied",
+    "cannot",
+    "could not",
+    "unable",
+    "not found",
+    "no such",
+];
+
+/// The beginnings of stack frames and of hints that follow an error.
+const NOISE_PREFIXES: [&str; 8] = [
+    "Traceback (most",
+    "at ",
+    "File \"",
+    "raise ",
+    "throw ",
+    "(Background on",
+    "For further information",
+    "npm ",
+];
+
 /// One line of a process's standard output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
@@ -37,4 +65,34 @@ impl Log {
     pub fn output(&self) -> impl DoubleEndedIterator<Item = &Line> + Clone {
         self.lines.iter().filter(|line| !line.is_preemption)
     }
+}
+
+/// Returns true if a line looks like an error message. Log formats vary, so this only selects evidence.
+pub fn is_error(text: &str) -> bool {
+    let lowercase = text.to_ascii_lowercase();
+    ERROR_WORDS.iter().any(|word| lowercase.contains(word)) && !is_noise(text)
+}
+
+/// Returns true for an empty line, a stack frame or an access log entry.
+pub fn is_noise(text: &str) -> bool {
+    let text = text.trim();
+    let is_access_log = text.contains(" HTTP/1.") && !text.contains("[error]");
+    text.is_empty() || is_access_log || NOISE_PREFIXES.iter().any(|start| text.starts_with(start))
+}
+
+/// Removes the date and the time of day from the start of a line, because a report has its own times.
+pub fn without_timestamp(text: &str) -> &str {
+    let is_time = |word: &str| {
+        word.as_bytes().windows(4).any(|it| matches!(it, [b':', b'0'..=b'5', b'0'..=b'9', b':']))
+    };
+    let mut length = 0;
+    for word in text.split_inclusive(' ').filter(|_| !text.starts_with('{')) {
+        length += word.len();
+        if is_time(word) {
+            return text[length..].trim_start_matches("UTC ").trim_start();
+        } else if word.len() > "Jan ".len() && !word.contains(|it: char| it.is_ascii_digit()) {
+            break;
+        }
+    }
+    text
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ContainerInfo, Replay, TestReplay};
+use crate::{ContainerInfo, Implementation, Name, Replay, TestReplay, pod_name};
 
 /// Run metadata that a report shows before the results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,6 +18,9 @@ pub struct Origin {
     /// The command that repeats the run, if it is that of a Rust test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<TestReplay>,
+    /// The method and path of each client's request, by the client's name. Omits a flow that the user wrote.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub clients: BTreeMap<Name, String>,
     /// The implementation of each container, in manifest order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerInfo>,
@@ -28,6 +31,24 @@ pub struct Origin {
     /// compose.yaml`. The values are versions or hashes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fingerprint: BTreeMap<String, String>,
+}
+
+impl Origin {
+    /// Returns the first container of a service.
+    pub fn container(&self, service: &str) -> Option<&ContainerInfo> {
+        self.containers.iter().find(|it| pod_name(&it.name) == service)
+    }
+
+    /// Returns true if a service ran an unmodified program.
+    pub fn is_guest(&self, service: &str) -> bool {
+        let implementation = self.container(service).map(|it| it.implementation);
+        matches!(implementation, Some(Implementation::Image | Implementation::RealProgram))
+    }
+
+    /// Returns `GET /orders`, or the name of a client that has several requests or reports operations.
+    pub fn describe_client<'a>(&'a self, client: &'a Name) -> &'a str {
+        self.clients.get(client).map_or(client.as_str(), String::as_str)
+    }
 }
 
 /// The Squall version that produced a run, and the date of the run.

@@ -69,6 +69,21 @@ impl<'a> ProcessLife<'a> {
     }
 }
 
+impl RunRecord {
+    /// Returns the error with which the Rust service of a container exited at `at_us`. It is not in the log.
+    pub fn exit_error(&self, container: &Name, at_us: u64) -> Option<&str> {
+        let mut events = self.events.iter().filter(|it| it.host == *container && it.at_us == at_us);
+        let error = events.find_map(|it| match &it.event {
+            Event::ProcessFailed(error) => Some(error.as_str()),
+            _ => None,
+        })?;
+
+        // The error of a guest is one of its log lines, of any age.
+        let service = Pods::new(&self.changes).service(container.as_str());
+        (!self.origin.is_guest(service)).then_some(error)
+    }
+}
+
 /// The sets and maps hold indices into `lives`.
 #[derive(Default)]
 struct LifeBuilder<'a> {

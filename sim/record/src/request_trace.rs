@@ -2,24 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::anomaly::AnomalyKind;
 use crate::name::Name;
-
-/// Where a value was lost, duplicated or left unfinished.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ValueTrace {
-    pub kind: AnomalyKind,
-    /// The operation that wrote the value, as an index into the record's `requests`.
-    pub write: usize,
-    /// The faults that affected that hop, as indices into the record's `events`.
-    pub faults: Vec<usize>,
-    /// The host that has stopped processing values, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stopped_host: Option<Name>,
-    /// The messages and file writes that contain the value. The first line of its explanation is the
-    /// same for all values with one cause, and further lines give the evidence.
-    pub trace: RequestTrace,
-}
 
 /// The messages, notes and faults that belong to one request. Hosts are indices into `hosts`; times
 /// are microseconds since the start of the run.

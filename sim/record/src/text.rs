@@ -74,7 +74,7 @@ impl EditText for RunRecord {
         summary.edit_text(editor);
         requests.edit_text(editor);
         request_traces.values_mut().for_each(|trace| trace.edit_text(editor));
-        value_traces.iter_mut().for_each(|value| value.trace.edit_text(editor));
+        value_traces.edit_text(editor);
         exchanges.values_mut().for_each(|exchange| exchange.edit_text(editor));
         events.edit_text(editor);
         edit(editor, Message, unknown_names.values_mut().flatten());
@@ -87,7 +87,7 @@ impl EditText for RunRecord {
         activities.edit_text(editor);
         stacks.edit_text(editor);
         log.lines.edit_text(editor);
-        edit(editor, Message, &mut origin.description);
+        edit(editor, Message, origin.description.iter_mut().chain(origin.clients.values_mut()));
         origin.containers.edit_text(editor);
         if let Some(set) = experiment_set {
             set.experiments.edit_text(editor);
@@ -296,6 +296,14 @@ impl EditText for RequestTrace {
         edit(editor, Message, self.messages.iter_mut().map(|message| &mut message.what));
         edit(editor, Message, self.notes.iter_mut().map(|note| &mut note.what));
         edit(editor, Message, self.faults.iter_mut().map(|fault| &mut fault.what));
+    }
+}
+
+impl EditText for crate::ValueTrace {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        let evidence = self.evidence.iter_mut().map(|(_, text)| text);
+        edit(editor, Message, evidence.chain(&mut self.notes).chain(&mut self.help));
+        self.trace.edit_text(editor);
     }
 }
 

@@ -67,6 +67,19 @@ pub fn one_line(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max.saturating_sub(1)).chain(['…']).collect()
 }
 
+/// Returns a note with a full stop, and with a capital letter unless it begins with one of `names`. Leaves a
+/// quotation of several lines unchanged.
+pub fn sentence(note: &str, names: &[&str]) -> String {
+    let mut text = note.trim_end().to_owned();
+    let first = text.split(' ').next().unwrap_or_default();
+    if first.chars().all(|char| char.is_ascii_lowercase()) && !names.contains(&first) {
+        text.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
+    }
+
+    let is_complete = text.ends_with(['.', '!', '?', '…']) || text.contains('\n');
+    text + if is_complete { "" } else { "." }
+}
+
 /// Joins the first `count_max` names, and counts the others: `a, b and 3 more`.
 pub fn list_names<T: Borrow<str>>(
     names: impl ExactSizeIterator<Item = T>,

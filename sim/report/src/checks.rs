@@ -19,12 +19,6 @@ pub(crate) struct CheckRow<'a> {
     pub(crate) invariant: Option<&'a Invariant>,
 }
 
-impl CheckRow<'_> {
-    pub(crate) fn is_property(&self) -> bool {
-        self.invariant.is_some_and(|one| one.property.is_some())
-    }
-}
-
 /// Returns the label of a check's result.
 pub(crate) fn result_label(passed: Option<bool>) -> &'static str {
     match passed {

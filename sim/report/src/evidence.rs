@@ -23,38 +23,45 @@ const COMPACT_MAX: usize = 100;
 /// Maximum length of an operation's label in a list.
 const LABEL_MAX: usize = 160;
 
-/// The typical number of lines of one traced value.
-const VALUE_LINES: usize = 4;
-
-/// Returns the evidence for a check, with about `lines_max` lines of traced values, and at most as
-/// many of details, of operations and of dependencies each. Below [`LINES_MAX`], a value that
-/// was traced to a fault replaces the operations.
+/// Returns the evidence for a check: its traced values, and at most `lines_max` lines of output, of operations
+/// and of dependencies each.
 pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> Vec<String> {
     if check.passed == Some(true) {
         return Vec::new();
     }
+
     let mut lines = Vec::new();
     if let Some(property) = &check.property {
-        lines.extend(origin(property));
-        // The prefix keeps program output from imitating the report or a CI workflow command.
-        lines.extend(details(property, lines_max).iter().map(|line| format!("│ {line}")));
+        lines.extend(origin(property).into_iter().chain(output(property, lines_max)));
     }
-    let traced = values::distinct(record, check);
-    let is_explained = traced.iter().any(|value| !value.faults.is_empty());
-    lines.extend(traced.into_iter().take(lines_max.div_ceil(VALUE_LINES)).flat_map(values::lines));
-    if is_explained && lines_max < LINES_MAX {
-        return lines;
-    }
+    lines.extend(values::distinct(record, check).into_iter().flat_map(values::lines));
+    lines.extend(operations(record, check, lines_max));
+    lines
+}
+
+/// Returns the [`details`] of a property with a prefix, which keeps program output from imitating the report
+/// or a CI workflow command.
+pub(crate) fn output(property: &Property, lines_max: usize) -> Vec<String> {
+    details(property, lines_max).iter().map(|line| format!("│ {line}")).collect()
+}
+
+/// Returns the operations of a violation, and the dependencies between them.
+pub(crate) fn operations(record: &RunRecord, check: &Invariant, lines_max: usize) -> Vec<String> {
     let operations = involved(record, check);
-    let shown = operations.iter().take(lines_max);
-    let shown: Vec<_> = shown.map(|(index, one)| (name(check, *index), *one)).collect();
-    let name_width = shown.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    let process_width = shown.iter().map(|(_, one)| operation::process(one).chars().count()).max();
-    let process_width = process_width.unwrap_or(0);
-    for (name, one) in shown {
-        let (process, interval, label) = (operation::process(one), interval(one), label(one));
-        lines.push(format!("{name:name_width$}  {process:process_width$}  {interval}  {label}"));
-    }
+    let shown = operations.iter().take(lines_max).map(|(index, one)| {
+        let source = match one.is_reported() {
+            true => operation::process(one),
+            false => record.origin.describe_client(&one.client).to_owned(),
+        };
+        (name(check, *index), source, *one)
+    });
+    let shown = Vec::from_iter(shown);
+    let name_width = shown.iter().map(|(name, ..)| name.len()).max().unwrap_or(0);
+    let source_width = shown.iter().map(|(_, it, _)| it.chars().count()).max().unwrap_or(0);
+
+    let mut lines = Vec::from_iter(shown.into_iter().map(|(name, source, one)| {
+        format!("{name:name_width$}  {source:source_width$}  {}  {}", interval(one), label(one))
+    }));
     lines.extend(omitted(operations.len(), lines_max, "operations"));
     lines.extend(check.cycle.iter().take(lines_max).map(|edge| dependency(check, edge)));
     lines.extend(omitted(check.cycle.len(), lines_max, "dependencies"));

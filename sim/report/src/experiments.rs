@@ -23,19 +23,24 @@ pub(crate) fn label(experiment: &Experiment) -> (&'static str, Option<bool>) {
 
 /// Returns why the experiment did not pass, or else its effect on clients. Empty if it had none.
 pub(crate) fn detail(experiment: &Experiment) -> String {
-    let Experiment { verdict, reason, errors, recovery_us, latency_max_us, .. } = experiment;
+    let Experiment { verdict, reason, requests, errors, recovery_us, latency_max_us, .. } =
+        experiment;
     let reason =
         reason.as_ref().map(|it| one_line(it.lines().next().unwrap_or_default(), REASON_CHARS_MAX));
     match reason {
         Some(reason) if *verdict == Verdict::Inconclusive => format!("inconclusive: {reason}"),
         Some(reason) => reason,
-        None if experiment.has_slow_request() && !experiment.recovers_slowly() => {
-            format!("requests wait up to {}", tenths(*latency_max_us))
+        None => {
+            let waits = experiment
+                .has_slow_request()
+                .then(|| format!("requests wait up to {}", tenths(*latency_max_us)));
+            let until = match recovery_us {
+                50_000.. => format!("until {} after the fault ends", tenths(*recovery_us)),
+                _ => "only during the fault".to_owned(),
+            };
+            let failures =
+                (*errors > 0).then(|| format!("{errors} of {requests} requests fail, {until}"));
+            Vec::from_iter(failures.into_iter().chain(waits)).join("; ")
         }
-        None if *recovery_us >= 50_000 => {
-            format!("requests fail until {} after the fault ends", tenths(*recovery_us))
-        }
-        None if *errors > 0 => "requests fail only during the fault".to_owned(),
-        None => String::new(),
     }
 }

@@ -1,71 +1,69 @@
-//! One short explanation for each distinct failure of a run: its cause, and the evidence in time order.
+//! The explanation of a failure: a headline that states a recorded fact, the evidence for it, and what changed.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use squall_record::untrusted::one_line;
 use squall_record::{
-    AnomalyKind, Event, Failure, Fault, HttpResult, Invariant, Name, RequestRecord, RunRecord,
-    Signature, TimedEvent, ValueTrace,
+    ContactKind, Failure, HttpResult, Invariant, Name, Pods, PropertyKind, RequestRecord,
+    RunRecord, Signature, Summary, THE_SYSTEM_STARTS, ValueCause, ValueTrace,
 };
 
+use crate::changes::Changes;
 use crate::evidence::{self, LINE_CHARS_MAX};
-use crate::failing_service::{FailingService, LastContacts};
 use crate::time::{clock, column};
-use crate::{dump, headline, reasons, values};
+use crate::{checks, dump, reasons, values};
 
-/// Maximum number of lines of each part of the evidence.
-const STEPS_MAX: usize = 3;
-const DETAILS_MAX: usize = 6;
+/// The length of an indented line that fits in 120 columns.
+pub(crate) const LINE_CHARS: usize = 117;
 
-/// Maximum length of a quoted line or response, in characters.
-const QUOTE_CHARS_MAX: usize = 200;
+const TITLE_CHARS_MAX: usize = 2 * LINE_CHARS;
 
-pub(crate) struct Explanation {
-    /// Equal for failures that are explained only once.
-    pub(crate) key: String,
-    pub(crate) title: String,
-    pub(crate) lines: Vec<String>,
-    /// Whether it only shows the faults and a failed request, and no cause.
-    pub(crate) is_generic: bool,
+/// The number of lines of output, of operations or of a stack that every size allows.
+const DETAILS_MIN: usize = 5;
+
+/// The size of an explanation.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Size {
+    lines: usize,
+    /// Maximum length of a line, in characters.
+    chars: usize,
 }
 
-impl Explanation {
-    /// Returns the explanations of a run, the default failure first. Failures without evidence have none.
-    pub(crate) fn all(record: &RunRecord) -> Vec<Self> {
-        let all = Signature::all(&record.summary).into_iter().flat_map(|it| Self::of(record, &it));
-        let (mut keys, mut evidence) = (BTreeSet::new(), BTreeSet::new());
-        // A crash also prevents recovery, and both checks have the same evidence.
-        let mut all = Vec::from_iter(all.filter(|it| {
-            !it.lines.is_empty() && keys.insert(it.key.clone()) && evidence.insert(it.lines.clone())
-        }));
-        if all.iter().all(|it| it.is_generic) {
-            all.truncate(1);
-        } else {
-            all.retain(|it| !it.is_generic);
-        }
-        all
+impl Size {
+    /// Returns the size with which the default report of a run has about 20 lines of 120 columns.
+    pub(crate) fn brief(summary: &Summary) -> Self {
+        let failed = checks::all_checks(summary).filter(|it| it.passed != Some(true)).count();
+        let notes = summary.notes.len().min(1) + summary.verdict_notes().len();
+        Self { lines: 10_usize.saturating_sub(failed + notes).max(5), chars: LINE_CHARS }
     }
 
-    /// Returns the explanation of a run's default failure. Without evidence, it has only the reason.
-    pub(crate) fn first(record: &RunRecord) -> Self {
-        Self::all(record).into_iter().next().unwrap_or_else(|| {
-            let (summary, failure) =
-                (&record.summary, Signature::all(&record.summary).into_iter().next());
-            let check =
-                failure.and_then(|it| it.invariant(summary)).filter(|it| it.property.is_some());
-            let title = check.map(headline::describe_violation).or_else(|| summary.reason());
-            let title = one_line(&title.unwrap_or_default(), usize::MAX);
-            Self { key: title.clone(), title, lines: Vec::new(), is_generic: false }
-        })
+    pub(crate) const FULL: Self = Self { lines: 36, chars: LINE_CHARS_MAX };
+}
+
+/// Times are microseconds since the start of the run.
+pub(crate) struct Explanation<'a> {
+    pub(crate) title: String,
+    /// The events that show the failure, with their times.
+    events: Vec<(u64, String)>,
+    /// The evidence without a time: output, operations, a stack.
+    details: Vec<String>,
+    pub(crate) help: Option<&'a String>,
+    /// `None` if the system did not start.
+    pub(crate) changes: Option<Changes<'a>>,
+    size: Size,
+}
+
+impl<'a> Explanation<'a> {
+    /// Returns the explanation of a run's default failure.
+    pub(crate) fn first(record: &'a RunRecord, size: Size) -> Option<Self> {
+        Signature::all(&record.summary).first().map(|it| Self::new(record, it, size))
     }
 
-    fn of(record: &RunRecord, failure: &Signature) -> Vec<Self> {
+    pub(crate) fn new(record: &'a RunRecord, failure: &Signature, size: Size) -> Self {
         let check = failure.invariant(&record.summary);
-        let mut traces = check.map(|check| values::distinct(record, check)).unwrap_or_default();
-        traces.retain(|it| !it.trace.hosts.is_empty());
-        let at_us = record.failure_us(Some(failure)).unwrap_or(u64::MAX);
-        let requests = match (check, failure.phase(&record.summary)) {
-            (Some(check), _) if !check.anomalies.is_empty() => Vec::new(),
+        let value = check.and_then(|check| values::distinct(record, check).into_iter().next());
+        let requests: Vec<_> = match (check, failure.phase(&record.summary)) {
             (Some(check), _) => {
                 check.blames.iter().filter_map(|it| record.requests.get(*it)).collect()
             }
@@ -73,182 +71,139 @@ impl Explanation {
                 phase.iter().flat_map(|it| record.phase_requests(it)).map(|it| it.1).collect()
             }
         };
-        let failed = requests.into_iter().filter(|it| !it.is_ok() && !it.is_reported());
+        let failed = requests.iter().filter(|it| !it.is_ok() && !it.is_reported());
         // A client may ignore a status such as 404.
         let failed = failed.max_by_key(|it| !matches!(it.outcome, HttpResult::Status(400..500)));
-        match (failed, check) {
-            _ if !traces.is_empty() => {
-                let explain = |trace: &ValueTrace| {
-                    let mut one = Self::of_value(record, trace);
-                    // The trace does not show the status of the item.
-                    let status = check.filter(|_| trace.kind == AnomalyKind::Unfinished);
-                    one.lines.extend(status.map(|it| one_line(&it.detail, QUOTE_CHARS_MAX)));
-                    one
-                };
-                traces.into_iter().map(explain).collect()
-            }
-            (Some(request), _) => vec![Self::of_request(record, request)],
-            (None, Some(check)) => {
-                vec![Self { key: failure.to_string(), ..Self::of_check(record, check, at_us) }]
-            }
-            (None, None) => {
-                let steps = last_steps(record, at_us).into_iter().map(describe);
-                let (title, lines) = (
-                    one_line(&format!("{} failed", failure.check), LINE_CHARS_MAX),
-                    timeline(steps.collect()),
-                );
-                vec![Self { key: failure.to_string(), title, lines, is_generic: true }]
-            }
-        }
-    }
 
-    fn of_value(record: &RunRecord, value: &ValueTrace) -> Self {
-        let mut lines = value.trace.why.lines().map(|line| one_line(line, LINE_CHARS_MAX));
-        let (title, mut lines) = (lines.next().unwrap_or_default(), Vec::from_iter(lines));
-        let fault = value.faults.first().and_then(|index| record.events.get(*index));
-        if let Some((host, fault)) = value.stopped_host.as_ref().zip(fault) {
-            let contacts = LastContacts::new(record);
-            let (service, written_us) =
-                (contacts.service(host), fault.at_us.saturating_add(1_000_000));
-            let peers = contacts.lost_peers(service, fault.at_us, written_us);
-            lines.extend(peers.first().map(|peer| contacts.describe(service, peer)));
-            lines.extend(timeline(contacts.first_new_lines(service, fault.at_us)));
-        }
-        Self { key: title.clone(), title, lines, is_generic: false }
-    }
-
-    /// Explains a failed request by the service that does not recover.
-    fn of_request(record: &RunRecord, request: &RequestRecord) -> Self {
-        let steps = last_steps(record, request.ended_us());
-        let fault_us = steps.first().map_or(request.sent_us, |step| step.at_us);
-        let mut events = Vec::from_iter(steps.iter().map(|it| describe(it)));
-        // Only the last error response of each client has its body.
-        let mut similar = record
-            .requests
-            .iter()
-            .filter(|it| it.client == request.client && it.outcome == request.outcome);
-        let body = similar.rfind(|it| it.body.is_some()).and_then(|it| it.body.as_ref());
-        // The start of an HTML page does not show the error.
-        let body = body.map(Name::as_str).filter(|it| !it.starts_with('<'));
-        let body = one_line(body.unwrap_or_default(), QUOTE_CHARS_MAX);
-        let reasons = reasons::first(&record.summary).into_iter().filter(|_| {
-            body.is_empty()
-                && matches!(
-                    request.outcome,
-                    HttpResult::Failure(Failure::Unexpected | Failure::Tls)
-                )
-        });
-        let result = match request.outcome {
-            HttpResult::Status(status) => format!("the client got {status} {body}"),
-            ref failure => format!("a request failed: {failure} {body}"),
+        let at_us = record.failure_us(Some(failure)).unwrap_or(u64::MAX);
+        let mut explanation = Self {
+            title: format!("{} failed", failure.check),
+            events: Vec::new(),
+            details: Vec::new(),
+            help: check.and_then(|it| it.help.as_ref()),
+            changes: None,
+            size,
         };
-        events.push((request.ended_us(), result));
-        let mut own = record.requests.iter().filter(|it| it.client == request.client);
-        let has_worked = own.clone().any(|it| it.is_ok() && it.sent_us < fault_us)
-            || !record.summary.experiments.is_empty();
-        let is_lasting = has_worked && own.next_back().is_some_and(|it| !it.is_ok());
-        let is_replaced =
-            steps.iter().any(|it| it.event.fault().is_some_and(Fault::replaces_container));
-        let contacts = LastContacts::new(record);
-        let (title, service, connection) =
-            match contacts.failing_service(request, &steps).filter(|_| is_lasting) {
-                Some(FailingService::Disconnected { service, peer }) => (
-                    match contacts.wrong_peer(service, fault_us).filter(|_| is_replaced) {
-                        Some(other) => format!("{service} connects to {other} instead of {peer}"),
-                        None => format!("{service} does not reconnect to {peer}"),
-                    },
-                    Some(service),
-                    Some(contacts.describe(service, peer)),
-                ),
-                Some(FailingService::Unresponsive { service, caller }) => (
-                    format!("{service} no longer responds to {caller}"),
-                    Some(service),
-                    Some(contacts.describe(caller, service)),
-                ),
-                Some(FailingService::Other(service)) => {
-                    (format!("{service} does not recover"), Some(service), None)
-                }
-                None => match contacts.late_caller(request, &steps).filter(|_| has_worked) {
-                    Some((caller, target)) => {
-                        (format!("{caller} recovers long after {target}"), Some(caller), None)
-                    }
-                    None => (format!("requests of `{}` fail", request.client), None, None),
-                },
-            };
-        events.extend(service.iter().flat_map(|it| contacts.first_new_lines(it, fault_us)));
-        // Without a lost connection, only the response distinguishes two bugs of one service.
-        let key = if connection.is_some() {
-            title.clone()
-        } else {
-            format!("{title} {}", request.outcome)
+        let (period_us, focus_us) = match (value, failed) {
+            _ if check.is_some_and(|it| it.name == THE_SYSTEM_STARTS) => {
+                explanation.title = "the system did not start".to_owned();
+                return explanation;
+            }
+            (Some(value), _) if value.cause != ValueCause::Untraceable => {
+                explanation.add_value(value)
+            }
+            (None, Some(request)) if check.is_none_or(|it| it.anomalies.is_empty()) => {
+                explanation.add_request(record, request)
+            }
+            _ => {
+                check.inspect(|check| explanation.add_check(record, check, at_us));
+                explanation.details.extend(value.iter().flat_map(|it| it.notes.clone()));
+                // With several operations, the first is the last that is known to be correct.
+                let from_us = requests.iter().filter(|_| requests.len() > 1).map(|it| it.sent_us);
+                (from_us.min().unwrap_or(0).min(at_us)..at_us, at_us)
+            }
         };
-        Self {
-            key,
-            title,
-            lines: timeline(events).into_iter().chain(connection).chain(reasons).collect(),
-            is_generic: service.is_none(),
-        }
+
+        explanation.title = one_line(&explanation.title, TITLE_CHARS_MAX);
+        explanation.changes = Some(Changes::new(record, period_us, focus_us));
+        explanation
     }
 
-    /// Lists the last steps, and the output, operations or stack that the check has recorded.
-    fn of_check(record: &RunRecord, check: &Invariant, at_us: u64) -> Self {
-        let evidence = evidence::lines(record, check, DETAILS_MAX);
-        let mut lines = Vec::from_iter(evidence.iter().map(|line| one_line(line, QUOTE_CHARS_MAX)));
-        let property = check.property.as_ref();
-        let example = property.and_then(|it| it.example.as_ref());
-        // The title has the time and the container.
-        if example.is_some()
-            && property.is_some_and(|it| it.location.is_none())
-            && !lines.is_empty()
-        {
-            lines.remove(0);
-        }
-        let stack = record.stacks.iter().find(|it| it.at_us == at_us);
-        lines.extend(
-            stack.iter().flat_map(|it| dump::stack_lines(it, DETAILS_MAX)).take(DETAILS_MAX + 1),
+    /// Returns the events and the changes in time order, followed by the details.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let Size { lines, chars } = self.size;
+        let left = lines.saturating_sub(self.events.len() + self.details.len()).max(lines / 3);
+        let event_chars = chars - "000.000 s  ".len();
+        let mut events =
+            Vec::from_iter(self.changes.iter().flat_map(|it| it.select(left, event_chars)));
+        events.extend(
+            self.events
+                .iter()
+                .map(|(at_us, text)| (*at_us, one_line(text.trim_end(), event_chars))),
         );
-        // The result of the check only counts the anomalies.
-        if !check.anomalies.is_empty() {
-            lines.insert(0, one_line(&check.detail, LINE_CHARS_MAX));
+
+        let details = self.details.iter().map(|line| one_line(line.trim_end(), LINE_CHARS_MAX));
+        timeline(events).into_iter().chain(details).collect()
+    }
+
+    /// This and the next method return the period of the changes, and the time of the failure.
+    fn add_value(&mut self, value: &'a ValueTrace) -> (Range<u64>, u64) {
+        self.title = value.cause.to_string();
+        self.events.clone_from(&value.evidence);
+        self.details.clone_from(&value.notes);
+        self.help = value.help.as_ref();
+        (value.period_us.clone(), value.at_us)
+    }
+
+    /// Shows the series of a client's failures that includes `failed`, and the success before it.
+    fn add_request(&mut self, record: &RunRecord, failed: &RequestRecord) -> (Range<u64>, u64) {
+        let own = record.requests.iter().filter(|it| it.client == failed.client);
+        let success_us =
+            own.clone().rfind(|it| it.is_ok() && it.sent_us < failed.sent_us).map(|it| it.sent_us);
+        let later = own.filter(|it| Some(it.sent_us) > success_us);
+        let failures = Vec::from_iter(later.take_while(|it| !it.is_ok()));
+        let last =
+            failures.iter().copied().rfind(|it| it.outcome == failed.outcome).unwrap_or(failed);
+
+        // Only the last error response of each client has its body. The start of an HTML page does not show the error.
+        let body = last.body.as_ref().map(Name::as_str).filter(|it| !it.starts_with('<'));
+        if matches!(last.outcome, HttpResult::Failure(Failure::Unexpected | Failure::Tls)) {
+            self.details = reasons::first(&record.summary);
         }
-        let is_generic = lines.is_empty() && check.property.is_none();
-        lines.splice(0..0, timeline(last_steps(record, at_us).into_iter().map(describe).collect()));
-        let container = example.map(|it| format!(" in {}", it.container)).unwrap_or_default();
-        let title = match check.anomalies[..] {
-            [] => format!("{} failed{container} at {}", check.name, clock(at_us)),
-            _ => format!("the first anomaly is at {}", clock(at_us)),
+
+        let request = record.origin.describe_client(&last.client);
+        self.title = format!("`{request}` fails: {} {}", last.outcome, body.unwrap_or_default());
+        self.title.truncate(self.title.trim_end().len());
+
+        let server = server(record, &last.client).map(|it| format!(" to {it}")).unwrap_or_default();
+        self.events.extend(success_us.map(|us| (us, format!("a request{server} succeeded"))));
+        let series = match failures[..] {
+            [first, _, ..] => {
+                format!("; {} failed in a row from {}", failures.len(), clock(first.sent_us))
+            }
+            _ => String::new(),
         };
-        let title = one_line(&title, LINE_CHARS_MAX);
-        Self { key: title.clone(), title, lines, is_generic }
+        self.events.push((last.ended_us(), format!("a request{server} failed{series}")));
+        (success_us.unwrap_or(0)..last.ended_us(), last.ended_us())
+    }
+
+    /// Shows the output, the operations or the stack that the check has recorded.
+    fn add_check(&mut self, record: &RunRecord, check: &Invariant, at_us: u64) {
+        let property = check.property.as_ref();
+        let lines_max = (self.size.lines / 2).max(DETAILS_MIN);
+        let example = property.and_then(|it| it.example.as_ref());
+        let container = example.map(|it| format!(" in {}", it.container)).unwrap_or_default();
+        self.title = match check.anomalies[..] {
+            [] => format!("{} failed{container} at {}", check.name, clock(at_us)),
+            // The result of the check only counts the anomalies.
+            _ => check.detail.clone(),
+        };
+
+        self.details
+            .extend(property.and_then(|it| it.location.as_ref()).map(|it| format!("at {it}")));
+        // The output of a built-in check is a container's log, of which the changes have the new lines.
+        let output =
+            property.filter(|it| it.kind != PropertyKind::Default || self.size == Size::FULL);
+        self.details.extend(output.into_iter().flat_map(|it| evidence::output(it, lines_max)));
+        let operations = evidence::operations(record, check, lines_max);
+        self.details.extend(operations.iter().map(|line| one_line(line, self.size.chars)));
+        let stack = record.stacks.iter().find(|it| it.at_us == at_us);
+        self.details.extend(
+            stack.iter().flat_map(|it| dump::stack_lines(it, lines_max)).take(lines_max + 1),
+        );
     }
 }
 
-/// Returns the last faults and repairs until `until_us`, without those of earlier experiments.
-fn last_steps(record: &RunRecord, until_us: u64) -> Vec<&TimedEvent> {
-    let from_us = record
-        .summary
-        .experiments
-        .iter()
-        .rfind(|it| it.from_us <= until_us)
-        .map_or(0, |it| it.from_us);
-    let steps = record
-        .events
-        .iter()
-        .filter(|it| it.event.is_fault_or_heal() && (from_us..=until_us).contains(&it.at_us));
-    let mut steps = Vec::from_iter(steps);
-    steps.dedup_by(|one, previous| one.event == previous.event && one.host == previous.host);
-    steps.split_off(steps.len().saturating_sub(STEPS_MAX))
-}
-
-fn describe(step: &TimedEvent) -> (u64, String) {
-    let is_healing = matches!(step.event, Event::Healed(_));
-    (step.at_us, if is_healing { "the fault ended".to_owned() } else { step.describe() })
-}
-
+/// Formats events with their times, in time order.
 pub(crate) fn timeline(mut events: Vec<(u64, String)>) -> Vec<String> {
     events.sort_by_key(|(at_us, _)| *at_us);
-    let line = |(at_us, text): &(u64, String)| {
-        format!("{}  {}", column(*at_us), one_line(text.trim_end(), LINE_CHARS_MAX))
-    };
-    events.iter().map(line).collect()
+    events.iter().map(|(at_us, text)| format!("{}  {text}", column(*at_us))).collect()
+}
+
+/// Returns the service to which a client sent its requests, if there is only one.
+fn server<'a>(record: &'a RunRecord, client: &Name) -> Option<&'a str> {
+    let pods = Pods::new(&record.changes);
+    let requests = record.contacts_of(client, 0).filter(|it| it.kind == ContactKind::Request);
+    let mut servers = BTreeSet::from_iter(requests.map(|it| pods.service(it.peer.as_str())));
+    servers.pop_first().filter(|_| servers.is_empty())
 }

@@ -3,52 +3,71 @@
 
 use serde::Serialize;
 use squall_record::{
-    ActivityExcerpt, FaultEffects, Invariant, RunRecord, Signature, TimedEvent, ValueTrace,
+    ActivityExcerpt, Invariant, RequestRecord, RunRecord, Signature, TimedEvent, ValueCause,
+    ValueTrace,
 };
 
-use crate::evidence::{self, LINE_CHARS_MAX};
-use crate::time::column;
-use crate::{activity, headline, leaders, request_trace, values};
-use squall_record::untrusted::one_line;
+use crate::changes::Changes;
+use crate::evidence::LINE_CHARS_MAX;
+use crate::explanation::{Explanation, Size, timeline};
+use crate::{activity, headline, request_trace, values};
 
-/// Maximum number of lines of each part of the evidence.
-const LINES_MAX: usize = 12;
-
-/// Maximum number of faults in the text.
-const FAULTS_MAX: usize = 5;
-
-/// Number of earlier faults for which the activity of their targets is shown.
+/// Number of faults for which the activity of their targets is shown.
 const ACTIVITY_FAULTS_MAX: usize = 3;
 
-/// A failed check and its possible causes.
+/// Maximum number of changes before a traced request.
+const CHANGES_MAX: usize = 16;
+
+/// Returns what changed between a request and the previous success of its client, in time order.
+pub fn changes_before(record: &RunRecord, request: usize) -> Vec<String> {
+    let RequestRecord { client, sent_us, .. } = &record.requests[request];
+    let success = record.requests[..request].iter().rfind(|it| it.client == *client && it.is_ok());
+    let from_us = success.map_or(0, |it| it.sent_us.min(*sent_us));
+
+    let to_us = record.requests[request].ended_us();
+    timeline(Changes::new(record, from_us..to_us, to_us).select(CHANGES_MAX, LINE_CHARS_MAX))
+}
+
+/// A failed check, its evidence, and what changed before it.
 #[derive(Debug, Serialize)]
 pub struct FailureExplanation<'a> {
     #[serde(skip)]
     record: &'a RunRecord,
     check: &'a Invariant,
     signature: Signature,
-    /// The faults before the violation that can have influenced it, in time order.
+    title: String,
+    /// The evidence and the changes, as text.
+    lines: Vec<String>,
+    /// The faults since the last correct operation, those closest to the violation first.
     earlier_faults: Vec<&'a TimedEvent>,
     /// One trace for each distinct cause of a lost or duplicated value.
     pub value_traces: Vec<&'a ValueTrace>,
 }
 
 impl<'a> FailureExplanation<'a> {
-    /// Returns `None` if the trace of a request explains the failure.
+    /// Returns the check that has this failure, or `None` if the trace of a request explains it.
+    pub fn check(record: &'a RunRecord, failure: &Signature) -> Option<&'a Invariant> {
+        let check = failure.invariant(&record.summary);
+        check.filter(|it| it.property.is_some() || !it.anomalies.is_empty() || it.blames.is_empty())
+    }
+
+    /// Returns `None` if [`Self::check`] does.
     pub fn new(record: &'a RunRecord, failure: &Signature) -> Option<Self> {
-        let is_about_request = |one: &Invariant| {
-            one.property.is_none() && one.anomalies.is_empty() && !one.blames.is_empty()
-        };
-        let check = failure.invariant(&record.summary).filter(|one| !is_about_request(one))?;
-        let (effects, at_us) = (FaultEffects::new(record), record.violation_us(check));
-        let example = check.property.as_ref().and_then(|property| property.example.as_ref());
-        let service = example.map(|example| effects.pods.service(example.container.as_str()));
-        let earlier = effects.faults.iter().filter(|fault| {
-            fault.from_us <= at_us && service.is_none_or(|it| effects.influences(fault, it))
-        });
-        let earlier_faults = earlier.flat_map(|fault| fault.events()).collect();
-        let value_traces = values::distinct(record, check);
-        Some(Self { record, check, signature: failure.clone(), earlier_faults, value_traces })
+        let check = Self::check(record, failure)?;
+        let explanation = Explanation::new(record, failure, Size::FULL);
+        let faults = explanation.changes.iter().flat_map(|it| it.faults());
+        let mut value_traces = values::distinct(record, check);
+        value_traces.retain(|it| it.cause != ValueCause::Untraceable);
+
+        Some(Self {
+            record,
+            check,
+            signature: failure.clone(),
+            lines: explanation.lines(),
+            earlier_faults: faults.flat_map(|fault| fault.events()).collect(),
+            title: explanation.title,
+            value_traces,
+        })
     }
 
     /// Returns the request to trace in addition, if there is a related one and no traced value.
@@ -57,55 +76,26 @@ impl<'a> FailureExplanation<'a> {
             .filter(|_| self.value_traces.is_empty())
     }
 
-    /// Returns what the targets were doing at the faults of the traced values, or else at the last
-    /// earlier faults.
+    /// Returns what the targets of the closest faults were doing.
     pub fn activity(&self) -> Vec<ActivityExcerpt> {
-        let faults = self.value_traces.iter().flat_map(|value| &value.trace.faults);
-        let mut starts_us = Vec::from_iter(faults.map(|fault| fault.from_us));
-        if starts_us.is_empty() {
-            let last = self.earlier_faults.iter().rev().take(ACTIVITY_FAULTS_MAX);
-            starts_us.extend(last.map(|fault| fault.at_us));
-        }
-        activity::during_faults(self.record, &starts_us)
+        let closest = self.earlier_faults.iter().take(ACTIVITY_FAULTS_MAX);
+        activity::during_faults(self.record, &Vec::from_iter(closest.map(|fault| fault.at_us)))
     }
 
     pub fn text(&self) -> String {
-        let Self { record, check, earlier_faults, value_traces, .. } = self;
-        let mut lines = vec![headline::describe_violation(check)];
-        let leaders = leaders::around_anomaly(record, check);
-        let leaders = (!leaders.is_empty()).then(|| {
-            format!(
-                "\nLeaders and faults around the conflicting operations:\n  {}\n",
-                leaders.join("\n  ")
-            )
-        });
-        if value_traces.iter().any(|value| !value.trace.faults.is_empty()) {
-            let traces = value_traces.iter().map(|value| request_trace::text(&value.trace));
-            let traces = Vec::from_iter(traces).join("\n");
-            return format!("{}\n\n{traces}{}", lines[0], leaders.unwrap_or_default());
+        let violation = headline::describe_violation(self.check);
+        let mut text = format!("{violation}\n");
+        if self.title != violation {
+            text += &format!("\n{}\n", self.title);
         }
-        if !headline::includes_detail(check) {
-            lines.push(format!("  {}", one_line(&check.detail, LINE_CHARS_MAX)));
+        text.extend(self.lines.iter().map(|line| format!("  {line}\n")));
+
+        for value in &self.value_traces {
+            text += &format!("\nThe path of one value: {}", request_trace::text(&value.trace));
         }
-        let evidence = evidence::lines(record, check, LINES_MAX);
-        lines.extend(evidence.iter().map(|line| format!("  {line}")));
-        if let Some(leaders) = leaders {
-            return format!("{}\n{leaders}", lines.join("\n"));
+        if self.request().is_some_and(|index| !self.check.blames.contains(&index)) {
+            text += "\nThe failed request that is closest in time, and may be unrelated:\n";
         }
-        let skipped = earlier_faults.len().saturating_sub(FAULTS_MAX);
-        lines.push(match (earlier_faults.len(), skipped) {
-            (0, _) => "\nNo earlier fault can have influenced it.".to_owned(),
-            (_, 0) => "\nEarlier faults that can have influenced it:".to_owned(),
-            (count, _) => format!("\nThe last of {count} faults that can have influenced it:"),
-        });
-        for TimedEvent { at_us, host, event, .. } in &earlier_faults[skipped..] {
-            let fault = one_line(&format!("{host}: {event}"), LINE_CHARS_MAX);
-            lines.push(format!("  {}  {fault}", column(*at_us)));
-        }
-        if self.request().is_some_and(|index| !check.blames.contains(&index)) {
-            lines
-                .push("\nThe failed request that is closest in time, and may be unrelated:".into());
-        }
-        lines.join("\n") + "\n"
+        text
     }
 }

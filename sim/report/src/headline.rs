@@ -75,7 +75,7 @@ pub(crate) fn describe_violation(check: &Invariant) -> String {
 }
 
 /// Returns true if the check's detail states what happened briefly enough for the headline.
-pub(crate) fn includes_detail(check: &Invariant) -> bool {
+fn includes_detail(check: &Invariant) -> bool {
     let kind = check.property.as_ref().map(|property| property.kind);
     check.name == THE_SYSTEM_STARTS
         || matches!(kind, Some(PropertyKind::Command | PropertyKind::Test | PropertyKind::Default))

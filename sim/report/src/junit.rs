@@ -14,11 +14,8 @@ use crate::escape::HtmlEscaped;
 use crate::{MARK, containers, evidence, headline, replay};
 use squall_record::untrusted::printable;
 
-/// Name of the test suite that holds the invariants.
-const INVARIANTS: &str = "the whole run";
-
-/// Name of the test suite that holds the properties.
-const PROPERTIES: &str = "properties";
+/// Name of the test suite that holds the checks that belong to no phase.
+const WHOLE_RUN: &str = "the whole run";
 
 /// Name of the test suite that holds the experiments. Each has its own replay command.
 const EXPERIMENTS: &str = "experiments";
@@ -104,9 +101,7 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
         let length_ms = phase.to_ms.saturating_sub(phase.from_ms);
         (phase.name.as_str(), length_ms, checks::expectations(phase).map(case).collect())
     });
-    let (properties, invariants): (Vec<_>, Vec<_>) =
-        checks::invariants(summary).partition(CheckRow::is_property);
-    let mut invariants: Vec<JunitCase<'_>> = invariants.into_iter().map(case).collect();
+    let mut invariants = Vec::from_iter(checks::invariants(summary).map(case));
     invariants.extend(summary.unsupported.split_first().map(|(first, others)| JunitCase {
         name: FailedCheck::UNSUPPORTED,
         element: Some("error"),
@@ -132,7 +127,7 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
         message: printable(&one.detail),
         evidence: one.location.iter().map(|at| format!("declared in {}", printable(at))).collect(),
     });
-    let properties = properties.into_iter().map(case).chain(unmet).collect();
+    invariants.extend(unmet);
     let experiments = record.experiments().iter().map(|one| JunitCase {
         name: &one.name,
         element: match one.verdict {
@@ -154,8 +149,7 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
     });
     let whole = [
         (EXPERIMENTS, summary.virtual_ms, experiments.chain(not_run).collect()),
-        (INVARIANTS, summary.virtual_ms, invariants),
-        (PROPERTIES, summary.virtual_ms, properties),
+        (WHOLE_RUN, summary.virtual_ms, invariants),
     ];
     phases.chain(whole).filter(|(.., cases)| !cases.is_empty()).collect()
 }
@@ -174,7 +168,7 @@ fn properties(record: &RunRecord) -> String {
     });
     let warning = replay::warning(record.nondeterminism());
     let warning = warning.map(|text| ("nondeterminism".to_owned(), text));
-    let suffix = headline::replaced_containers(record) + &record.verdict_suffix();
+    let suffix = headline::replaced_containers(record) + &record.scope().verdict_suffix();
     let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.verdict().as_str()));
     properties_element(
         (!suffix.is_empty())

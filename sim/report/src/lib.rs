@@ -18,7 +18,7 @@
 //! | [`dump`] | the stacks of guest processes, and the commands that open a core file |
 //! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
-//! | [`failure`] | a failed check and its possible causes |
+//! | [`failure`] | a failed check, and what changed before it |
 //! | [`causality`] | when a failure became inevitable, as text |
 //!
 //! Text output always contains ANSI styles; the CLI strips them with `anstream` if the stream is
@@ -27,6 +27,7 @@
 
 pub mod activity;
 pub mod causality;
+mod changes;
 mod checks;
 pub mod comparison;
 mod containers;
@@ -36,19 +37,18 @@ mod evidence;
 mod experiments;
 mod explanation;
 mod exposure;
-mod failing_service;
 pub mod failure;
 mod headline;
 pub mod history;
 pub mod json;
 pub mod junit;
-mod leaders;
 pub mod markdown;
 pub mod metrics;
 mod operation;
 mod outages;
 pub mod page;
 pub mod perfetto;
+mod phases;
 mod prior_failures;
 mod reasons;
 pub mod replay;

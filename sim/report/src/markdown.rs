@@ -31,7 +31,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     if let Some(detail) = headline::detail(record) {
         write!(out, ": {}", Plain(&detail))?;
     }
-    writeln!(out, "{}\n", Plain(&record.verdict_suffix()))?;
+    writeln!(out, "{}\n", Plain(&record.scope().verdict_suffix()))?;
     write_not_passed(out, record)?;
     if !record.experiments().is_empty() {
         writeln!(out, "| result | experiment | effect |\n|---|---|---|")?;
@@ -62,23 +62,22 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         let separator = if one.description.is_empty() { "" } else { ": " };
         writeln!(out, "- {}{separator}{}", Plain(&one.label), Plain(&one.description))?;
     }
-    let invariants = summary.invariants.iter();
-    let invariants = invariants.filter(|one| one.passed == Some(true) && one.property.is_none());
-    let invariants: Vec<String> = invariants.map(|one| Plain(&one.name).to_string()).collect();
-    if !invariants.is_empty() {
-        writeln!(out, "\nInvariants passed: {}.", invariants.join(", "))?;
-    }
-    let passed = summary.invariants.iter();
     let mut passed =
-        Vec::from_iter(passed.filter(|one| one.passed == Some(true) && one.property.is_some()));
-    passed.sort_by_key(|one| one.is_passed_default());
-    write_names(out, "Properties passed", passed.iter().map(|one| &one.name))?;
+        Vec::from_iter(summary.invariants.iter().filter(|one| one.passed == Some(true)));
+    passed.sort_by_key(|one| (one.property.is_some(), one.is_passed_default()));
+    write_names(out, "Checks passed", passed.iter().map(|one| &one.name))?;
     let unmet = summary.unmet.iter().map(|one| &one.name);
-    write_names(out, "Properties not satisfied in this run", unmet)?;
+    write_names(out, "Checks not satisfied in this run", unmet)?;
     if summary.faults_had_no_effect {
         writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
     }
-    for note in record.verdict_notes().iter().chain(&summary.notes).chain(&summary.verbose_notes) {
+    for note in record
+        .verdict_notes()
+        .iter()
+        .chain(&summary.notes)
+        .chain(&summary.computation_notes)
+        .chain(&summary.verbose_notes)
+    {
         let mut lines = note.lines();
         writeln!(out, "\nNote: {}.", Plain(lines.next().unwrap_or_default()))?;
         write_code_block(out, &Vec::from_iter(lines.map(str::to_owned)))?;

@@ -3,7 +3,7 @@
 //!
 //! An outage is a fault that stops a whole host. The effects of concurrent faults are included.
 
-use squall_record::{Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord, TimedEvent};
+use squall_record::{Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
 
 use crate::exposure::{FaultExposure, exposures};
 use crate::operation;
@@ -67,17 +67,13 @@ fn impact(record: &RunRecord, exposure: &FaultExposure<'_>) -> FaultImpact {
         affects_processes: fault.is_outage() || fault.event.event.signal().is_some(),
         label: match fault.restored_us {
             // A kill of the same host may have another row.
-            _ if fault.event.event.is(Fault::PowerOff) => name(fault),
+            _ if fault.event.event.is(Fault::PowerOff) => fault.describe(),
             Some(_) if fault.is_outage() => format!("without {}", fault.host_list()),
-            _ => name(fault),
+            _ => fault.describe(),
         },
         description,
         is_conclusive,
     }
-}
-
-fn name(fault: &FaultInterval<'_>) -> String {
-    TimedEvent { host: fault.host_list().as_str().into(), ..fault.event.clone() }.describe()
 }
 
 fn find_ineffective<'a>(

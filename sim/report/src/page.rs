@@ -10,6 +10,7 @@
 //! | `sections` | the text and table sections |
 //! | `violations` | the evidence for checks that did not pass |
 //! | `cycle` | the graph of a dependency cycle |
+//! | `experiments` | the list of experiments, and a header for each |
 //! | [`comparison`] | two runs side by side |
 //! | [`sweep`] | the failures and properties of a sweep |
 //!
@@ -23,6 +24,7 @@
 pub mod comparison;
 mod cycle;
 mod data;
+mod experiments;
 mod sections;
 mod selection;
 mod served;
@@ -63,15 +65,31 @@ pub fn notable(record: &RunRecord) -> Vec<usize> {
 }
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let title = format!("{}: {}", record.summary.scenario, record.verdict().as_str());
-    document(out, &title, |out| run(out, record, None, selection::POINTS_MAX))
+    write_runs(out, record, &[])
 }
+
+/// Like [`write()`]. If `record` has a set of experiments, `others` are the other runs that executed them.
+pub fn write_runs(
+    out: &mut impl Write,
+    record: &RunRecord,
+    others: &[&RunRecord],
+) -> io::Result<()> {
+    let title = format!("{}: {}", record.summary.scenario, record.verdict().as_str());
+    if record.experiments().len() > 1 || !others.is_empty() {
+        return experiments::write(out, &title, record, others);
+    }
+    document(out, &title, |out| run(out, record, None, sections::head, selection::POINTS_MAX))
+}
+
+/// Writes the header of a run, which has a label on a page with several runs.
+type WriteHead<W> = fn(&mut W, &RunRecord, Option<&str>) -> io::Result<()>;
 
 /// Writes a page with an overview followed by the given runs.
 fn with_overview<W: Write>(
     out: &mut W,
     title: &str,
     runs: &[NamedRun],
+    head: WriteHead<W>,
     overview: impl FnOnce(&mut W) -> io::Result<()>,
 ) -> io::Result<()> {
     document(out, title, |out| {
@@ -80,7 +98,9 @@ fn with_overview<W: Write>(
         writeln!(out, "</div>")?;
         let points = selection::POINTS_MAX / runs.len().max(1);
         let mut runs = runs.iter().enumerate();
-        runs.try_for_each(|(index, one)| run(out, &one.record, Some((index, &one.name)), points))
+        runs.try_for_each(|(index, one)| {
+            run(out, &one.record, Some((index, &one.name)), head, points)
+        })
     })
 }
 
@@ -112,10 +132,11 @@ fn document<W: Write>(
 }
 
 /// Writes the report of one run. On a page with several runs, `named` is its index and label.
-fn run(
-    out: &mut impl Write,
+fn run<W: Write>(
+    out: &mut W,
     record: &RunRecord,
     named: Option<(usize, &str)>,
+    head: WriteHead<W>,
     points_max: usize,
 ) -> io::Result<()> {
     let notable = selection::notable(record);
@@ -130,11 +151,10 @@ fn run(
         }
         None => writeln!(out, "<article>")?,
     }
-    sections::head(out, record, named.map(|(_, name)| name))?;
+    head(out, record, named.map(|(_, name)| name))?;
     writeln!(out, "<main>\n<div class=\"content\">")?;
     charts(out)?;
     sections::write_sampling_note(out, &record.requests, data.points())?;
-    sections::write_experiments(out, record)?;
     sections::write_reasons(out, &record.summary)?;
     sections::collapsed(out, "Evidence", |out| violations::write(out, record, link_prefix))?;
     sections::collapsed(out, "Requests", |out| {

@@ -42,8 +42,8 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     }
     for (name, states) in timeline::lanes(record) {
         let track = trace.lane(name.as_str())?;
-        for (from_us, to_us, pod) in states {
-            trace.event(&slice(pod.status.as_str(), STATE, from_us, to_us, track))?;
+        for timeline::PodInterval { from_us, to_us, status, .. } in states {
+            trace.event(&slice(status, STATE, from_us, to_us, track))?;
         }
     }
     for one in &record.events {

@@ -229,7 +229,7 @@ fn verdict_line(record: &RunRecord) -> String {
     let (style, detail) =
         (verdict_style(verdict), headline::detail(record).map(|it| format!(": {it}")));
     let stubs = headline::replaced_containers(record);
-    let (detail, scope) = (detail.unwrap_or_default(), record.verdict_suffix());
+    let (detail, scope) = (detail.unwrap_or_default(), record.scope().verdict_suffix());
     format!("{style}{}{style:#}: {scenario}{stubs}{detail}{scope}", verdict.as_str())
 }
 

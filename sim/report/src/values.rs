@@ -1,35 +1,33 @@
 //! Selects the traces of lost and duplicated values that reports show.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use squall_record::{Invariant, RunRecord, ValueTrace};
+use squall_record::untrusted::one_line;
+use squall_record::{Invariant, RunRecord, ValueCause, ValueTrace};
 
 use crate::evidence::LINE_CHARS_MAX;
-use squall_record::untrusted::one_line;
+use crate::explanation::timeline;
 
-/// Returns one trace for each distinct cause of a check's anomalies, first those with a fault. A host
-/// that has stopped processing values is the only cause, because it explains all later ones.
+/// Returns one trace for each distinct cause of a check's anomalies, the most frequent first.
 pub(crate) fn distinct<'a>(record: &'a RunRecord, check: &Invariant) -> Vec<&'a ValueTrace> {
-    let mut all = Vec::from_iter(record.value_traces.iter().filter(|value| {
-        check.anomalies.iter().any(|it| it.kind == value.kind && it.writes.contains(&value.write))
+    let all = Vec::from_iter(record.value_traces.iter().filter(|value| {
+        let mut anomalies = check.anomalies.iter().filter(|it| it.kind == value.kind);
+        anomalies.any(|it| it.writes.is_empty() || it.writes.contains(&value.write))
     }));
-    if let Some(stopped) =
-        all.iter().filter(|it| it.stopped_host.is_some()).max_by_key(|it| it.write)
-    {
-        return vec![stopped];
-    }
-    all.sort_by_key(|it| (it.faults.is_empty(), it.trace.messages.is_empty()));
-    let mut titles = BTreeSet::new();
-    all.retain(|value| titles.insert(value.trace.why.lines().next()));
-    all
+
+    let mut causes = BTreeSet::new();
+    let mut firsts = Vec::from_iter(all.iter().copied().filter(|it| causes.insert(&it.cause)));
+    firsts.sort_by_key(|ValueTrace { cause, .. }| {
+        let count = all.iter().filter(|it| it.cause == *cause).count();
+        (*cause == ValueCause::Untraceable, Reverse(count), !cause.is_specific())
+    });
+    firsts
 }
 
 /// Returns the cause, followed by the indented evidence.
 pub(crate) fn lines(value: &ValueTrace) -> Vec<String> {
-    let lines = value.trace.why.lines().enumerate();
-    lines
-        .map(|(index, line)| {
-            if index == 0 { "" } else { "  " }.to_owned() + &one_line(line, LINE_CHARS_MAX)
-        })
-        .collect()
+    let evidence = timeline(value.evidence.clone()).into_iter().chain(value.notes.clone());
+    let evidence = evidence.map(|line| format!("  {}", one_line(&line, LINE_CHARS_MAX)));
+    [one_line(&value.cause.to_string(), LINE_CHARS_MAX)].into_iter().chain(evidence).collect()
 }

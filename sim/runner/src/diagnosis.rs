@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use squall_record::log::{is_error, is_noise};
 use squall_record::untrusted::one_line;
 use squall_record::{Event, Line, Name, RunRecord, State, pod_name};
 
@@ -18,26 +19,6 @@ const CAUSE_WINDOW_US: u64 = 1_000_000;
 
 /// Number of lines after an exception that may continue its message.
 const CONTINUATION_LINES: usize = 2;
-
-const ERROR_WORDS: [&str; 13] = [
-    "error",
-    "exception",
-    "fatal",
-    "panic",
-    "emerg",
-    "failed",
-    "refused",
-    "denied",
-    "cannot",
-    "could not",
-    "unable",
-    "not found",
-    "no such",
-];
-
-/// The beginnings of stack frames and of hints that follow an error.
-const NOISE_PREFIXES: [&str; 7] =
-    ["at ", "File \"", "raise ", "throw ", "(Background on", "For further information", "npm "];
 
 /// Returns the hosts whose process had failed at `until_us`, then those that were running but not
 /// ready.
@@ -113,21 +94,9 @@ pub fn last_error(lines: &[&Line]) -> Option<String> {
     Some(Vec::from_iter(parts).join(" "))
 }
 
-pub(crate) fn is_error(text: &str) -> bool {
-    let lowercase = text.to_ascii_lowercase();
-    ERROR_WORDS.iter().any(|word| lowercase.contains(word)) && !is_noise(text)
-}
-
 /// Returns true for a line such as `KeyError: 'DATABASE_URL'`.
 fn is_exception(text: &str) -> bool {
     ["Error: ", "Exception: ", "panic: "].iter().any(|mark| text.contains(mark)) && !is_noise(text)
-}
-
-/// Returns true for an empty line, a stack frame or an access log entry.
-fn is_noise(text: &str) -> bool {
-    let text = text.trim();
-    let is_access_log = text.contains(" HTTP/1.") && !text.contains("[error]");
-    text.is_empty() || is_access_log || NOISE_PREFIXES.iter().any(|start| text.starts_with(start))
 }
 
 #[cfg(test)]

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use squall_record::log::is_error;
 use squall_record::untrusted::one_line;
 use squall_record::{Event, HttpResult, Line, Name, RunRecord, pod_name};
 use squall_scenario::mask_body_credentials;
 
-use crate::diagnosis::{self, is_error};
+use crate::diagnosis;
 
 /// How long after a response its server may still log the error.
 pub const LOG_DELAY: Duration = Duration::from_millis(20);

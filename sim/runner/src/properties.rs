@@ -48,10 +48,8 @@ impl PropertyTable {
         let key = (name.to_owned(), kind);
         if self.all.len() >= PROPERTIES_MAX && !self.index.contains_key(&key) {
             return self.overflow.get_or_insert_with(|| {
-                let mut state = PropertyState::new("further properties", PropertyKind::Always);
-                state.mark_inconclusive(format!(
-                    "the run has more than {PROPERTIES_MAX} properties"
-                ));
+                let mut state = PropertyState::new("further checks", PropertyKind::Always);
+                state.mark_inconclusive(format!("the run has more than {PROPERTIES_MAX} checks"));
                 state
             });
         }

@@ -51,7 +51,7 @@ use squall_check::verdict::{Check, Control, Recovery, Rules};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Access, Contact, Experiment, Invariant, Name, Origin, PhaseView, Pods, PropertyKind, RunRecord,
+    Access, Contact, Experiment, Invariant, Name, PhaseView, Pods, PropertyKind, RunRecord,
     Summary, micros,
 };
 use squall_scenario::file::length::TIMEOUT_SLACK;
@@ -461,7 +461,7 @@ impl RunnerOutcome {
             stacks: contents.stacks,
             log: contents.log,
             epoch_us: micros(measured.epoch),
-            origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
+            origin: notes::origin(&self.scenario),
             ..RunRecord::default()
         };
         recurring::remove_absent_targets(&self.recurring, &mut record);

@@ -14,7 +14,9 @@ pub fn add_traces(
     record: &mut RunRecord,
     requests: &[usize],
 ) {
-    if requests.is_empty() && record.anomalous_writes().next().is_none() {
+    let has_values =
+        record.anomalous_writes().next().is_some() || !record.suspect_transfers().is_empty();
+    if requests.is_empty() && !has_values {
         return;
     }
 

@@ -8,6 +8,7 @@
 //! balance concurrently.
 
 use squall_check::prelude::*;
+use squall_record::AnomalyKind;
 
 use crate::Accounts;
 use crate::ledger;
@@ -32,7 +33,9 @@ impl InvariantCheck for BankBalancesSumToZero {
                 "{} of {count} quiescent reads do not sum to 0; the first, sent at {}, sums to {sum}",
                 wrong.len(),
                 seconds(read.sent_us)
-            )),
+            ))
+            .first_violation(read)
+            .anomaly(AnomalyKind::WrongTotal, "wrong-total", wrong.len()),
             None if later > 0 => InvariantResult::inconclusive(format!(
                 "0 in {count} of {count} quiescent reads; {later} transfers were sent after the last"
             )),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use squall_record::log::without_timestamp;
 use squall_record::untrusted::one_line;
 use squall_record::{Invariant, Terminator};
 
@@ -14,7 +15,7 @@ use crate::symptom::last_output;
 const STARTED_US: u64 = 10_000_000;
 
 /// Maximum length of the output in the list of exits, in characters.
-const OUTPUT_CHARS_MAX: usize = 160;
+const OUTPUT_CHARS_MAX: usize = 120;
 
 pub(super) fn no_unexpected_exit(run: &Run<'_>) -> CheckResult {
     if !run.has_started() {
@@ -60,9 +61,17 @@ pub(super) fn allow_exits(service: &str) -> String {
     format!("if {service} exits on purpose, set `exits: {{{service}: allowed}}`")
 }
 
-/// Describes the last error exit or tolerated crash of each service that `results` do not report.
+/// Describes the last exit or tolerated crash of each service that `results` do not report.
 pub(super) fn list(run: &Run<'_>, results: &[Invariant]) -> Vec<String> {
-    let errors = run.exits().into_iter().filter(|it| it.exit.status != 0 || it.is_error());
+    // A service that is not a job may have ended its startup by mistake, also with status 0.
+    let is_early = |Exit { life, exit, .. }: &Exit<'_>| {
+        // Kubernetes lets only the pods of jobs finish.
+        let is_job = life.pod.is_some_and(|pod| pod.node.is_some() && pod.is_final)
+            || run.rules.jobs.iter().any(|job| job == run.service(life.container));
+        exit.at_us - life.started_us < STARTED_US && !is_job
+    };
+    let errors =
+        run.exits().into_iter().filter(|it| it.exit.status != 0 || it.is_error() || is_early(it));
     let errors = errors.map(|Exit { life, exit, .. }| {
         let stopped = if exit.is_restarted { "" } else { " and was not restarted" };
         let text = format!("{} exited with status {}{stopped}", life.container, exit.status);
@@ -82,7 +91,10 @@ pub(super) fn list(run: &Run<'_>, results: &[Invariant]) -> Vec<String> {
     let texts = by_service.into_values().map(|(count, at_us, container, mut text)| {
         text += &format!(" at {}", seconds(at_us));
         text.extend((count > 1).then(|| format!(", the last of {count} exits")));
-        let output = one_line(&last_output(run.record, container, at_us).1, OUTPUT_CHARS_MAX);
+        let output = one_line(
+            without_timestamp(&last_output(run.record, container, at_us).1),
+            OUTPUT_CHARS_MAX,
+        );
         if output.is_empty() { text } else { format!("{text}: {output}") }
     });
     texts.collect()

@@ -13,6 +13,8 @@ pub struct Rules {
     pub recovery: Option<Recovery>,
     /// Patterns of containers, each with its rule. The longest matching pattern applies.
     pub exits: Vec<(String, ExitRule)>,
+    /// The services that are declared to run to completion.
+    pub jobs: Vec<String>,
     pub no_crash: bool,
     pub no_oom_kill: bool,
     pub clients: Vec<ClientRules>,
@@ -29,6 +31,7 @@ impl Default for Rules {
         Self {
             recovery: Some(Recovery::default()),
             exits: Vec::new(),
+            jobs: Vec::new(),
             no_crash: true,
             no_oom_kill: true,
             clients: Vec::new(),

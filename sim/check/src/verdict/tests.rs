@@ -335,6 +335,24 @@ fn other_exits_are_listed_with_their_last_output() {
 }
 
 #[test]
+fn exit_is_not_listed_with_an_old_log_line() {
+    let mut run = Case::with_kill(60).restart(9, 1);
+    run.record.log.lines.push(Line::new(2 * S, "api", "error: an old one"));
+    apply(&run.rules, &mut run.record, Err).unwrap();
+    assert_eq!(run.record.summary.exits, ["api exited with status 1 at 9.000 s"]);
+}
+
+#[test]
+fn exit_with_status_0_during_startup_is_listed_unless_it_is_that_of_a_job() {
+    for (jobs, count) in [(vec![], 1), (vec!["api".to_owned()], 0)] {
+        let mut run = Case::with_kill(60).restart(2, 0);
+        run.rules.jobs = jobs;
+        apply(&run.rules, &mut run.record, Err).unwrap();
+        assert_eq!(run.record.summary.exits.len(), count);
+    }
+}
+
+#[test]
 fn system_that_never_serves_is_inconclusive() {
     let never = baseline().errors(0..170);
     assert_eq!(never.verdict(), "inconclusive system-serves");

@@ -82,7 +82,7 @@ pub(super) fn run(
     }));
     logs.iter().for_each(|logs| logs.print(&shown.log));
 
-    super::write_files(args, &shown)?;
+    super::write_files(args, &shown, runs.get(1..).unwrap_or_default())?;
     printed?;
     if args.check_determinism && is_complete {
         determinism::check_all(&runs, &context.executor()?)?;

@@ -116,7 +116,7 @@ pub(super) fn run(
 /// Returns the options with which `squall why` explains the run, if it can.
 fn why_options(record: &RunRecord) -> Option<String> {
     let failure = Signature::all(&record.summary).into_iter().next();
-    match failure.and_then(|it| FailureExplanation::new(record, &it)) {
+    match failure.and_then(|it| FailureExplanation::check(record, &it)) {
         Some(_) => Some(String::new()),
         None => request_trace::suggested_request(record).map(|it| format!(" --trace-request {it}")),
     }

@@ -143,7 +143,7 @@ phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '>
     let text = out(&squall(&project, &["run", "s.yaml", "--verbose"]));
     assert_contains(
         &unwrapped(&text),
-        &["already failing before it", "every request of load failed before the first"],
+        &["already failing before it", "every request of `GET /` failed before the first"],
     );
     assert!(!text.contains("was down"), "{text}");
 }

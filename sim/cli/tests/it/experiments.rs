@@ -186,7 +186,12 @@ fn assert_finds(bug: &str, experiment: &str, options: &[&str], parts: &[&str]) {
 #[test]
 #[needs(GUESTS, PYTHON)]
 fn leak_after_a_client_hangs_up_is_found() {
-    assert_finds("hang-up", "clients hang up", &[], &["api does not recover", "no free slot"]);
+    assert_finds(
+        "hang-up",
+        "clients hang up",
+        &[],
+        &["`GET /` fails: 503 \"no free slot\"", "a request to api failed"],
+    );
 }
 
 #[test]
@@ -196,7 +201,7 @@ fn call_to_a_third_party_without_a_timeout_is_found() {
         "third-party",
         "api.example.com never responds to api",
         &[],
-        &["api does not recover"],
+        &["`GET /` fails: 503", "dns returns a host that never responds"],
     );
 }
 
@@ -204,12 +209,7 @@ fn call_to_a_third_party_without_a_timeout_is_found() {
 #[needs(GUESTS, PYTHON)]
 #[ignore = "takes half a minute"]
 fn client_that_gives_up_in_a_long_outage_is_found() {
-    assert_finds(
-        "outage",
-        "backend down for 4 min",
-        &[],
-        &["api does not reconnect to backend", "gave up"],
-    );
+    assert_finds("outage", "backend down for 4 min", &[], &["api last called backend", "gave up"]);
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let default_run = expect_status(&directory, "run docker-compose.yml --seed 1 -v", 0);
     assert_contains(
         &unwrapped(&out(&default_run)),
-        &["no traffic reached spare", "ok kill web requests fail"],
+        &["no traffic reached spare", "requests fail, only during the fault"],
     );
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
@@ -267,7 +267,8 @@ invariants: [no-failed-request]
     let replayed = squall(&directory, &["run", shrunk, "--verbose"]);
     assert!(text.contains(&trace(&replayed)), "{text}{}", out(&replayed));
     assert_contains(&out(&replayed), &["500 after", "threads were preempted"]);
-    let parts = ["PASS no-failed-request", "preempted never in", "`preemptions` allows no others"];
+    let parts =
+        ["PASS no-failed-request", "no thread was preempted", "`preemptions` allows no others"];
     assert_contains(&run_with(""), &parts);
 }
 

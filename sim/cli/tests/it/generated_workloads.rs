@@ -61,6 +61,6 @@ for line in sys.stdin:
 "#;
     write(&project, "client.py", client);
     let parts =
-        ["store lost a write that it had written to a file", "wrote 7000001 to /data/journal"];
+        ["a power loss discarded unsynced changes to a file of store", "wrote it to /data/journal"];
     assert_contains(&run_unwrapped(&project, "run x.yaml", 1), &parts);
 }

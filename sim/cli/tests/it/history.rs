@@ -60,7 +60,7 @@ fn history_of_a_run_without_requests_is_inconclusive() {
 fn history_renders_text_and_svg_diagrams() {
     let directory = directory_with("history-drawn", &[("run.json", RECORD)]);
     let text = out(&expect_status(&directory, "report run.json --history text --client load", 0));
-    assert!(text.starts_with("no invariant violation lists a request"), "{text}");
+    assert!(text.starts_with("no failed check lists a request"), "{text}");
     assert!(text.contains("\nload  ") && !text.contains("\nother"), "{text}");
     let svg = out(&expect_status(&directory, "report run.json --history svg --around 1s", 0));
     assert!(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"), "{svg}");

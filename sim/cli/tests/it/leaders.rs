@@ -61,11 +61,7 @@ phases:
     assert_eq!([&counts["leader_changes"], &counts["deposed_alive"]], [2, 1]);
 
     let (first, second) = (&inferred[0], &inferred[1]);
-    let parts = [
-        format!("{first} became leader"),
-        format!("partition: {first} and"),
-        format!("{second} became leader"),
-    ];
+    let parts = [format!("partition: {first} and"), format!("{second} | became leader in term 2")];
     assert_contains(
         &run_unwrapped(project, "why run.json", 0),
         &parts.each_ref().map(String::as_str),

@@ -11,8 +11,10 @@ fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scen
         ("compose.yaml", include_str!("../openapi/compose.yaml")),
     ];
     let project = directory_with("openapi", &files);
-    let output =
-        squall_line(&project, "run . --use api=installed --use redis=installed --format json");
+    let output = squall_line(
+        &project,
+        "run . --use api=installed --use redis=installed --keep-going --format json",
+    );
     let text = combined(&output);
     assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
     let summary = out_json(&output);

@@ -61,7 +61,7 @@ fn text_markdown_and_html_headlines_name_the_failed_check() {
     let directory = directory("headline");
     let file = format!("{ROOT}/{LOSES_MONEY}");
     let args = ["run", &file, "--quiet", "--markdown", "run.md", "--html", "run.html"];
-    let reason = "bank/balances-sum-to-zero is violated";
+    let reason = "1 read had a wrong total balance";
     let scope = "[with writes; not simulated: build, worker_processes]";
     assert_eq!(
         unwrapped(&out(&squall(&directory, &args))),

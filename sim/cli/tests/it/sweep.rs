@@ -185,7 +185,7 @@ fn sweep_failure_includes_replay_command() {
     let replay = text.lines().find_map(|line| line.trim().strip_prefix("replay: squall ")).unwrap();
     assert!(replay.starts_with("run ./lossy.yaml --seed "), "{replay}");
     expect_status(&directory, replay, 1);
-    assert!(text.contains("failed lossy: expectation of max latency in `all`"), "{text}");
+    assert!(text.contains("failed lossy: check max latency in `all`"), "{text}");
     assert!(text.contains("\n    expected < 150ms, was "), "{text}");
     assert!(text.contains("seeds a minute") && !text.contains('\u{1b}'), "{text}");
     let (_, summary) = sweep_json(&directory, ". --seeds 0..12");

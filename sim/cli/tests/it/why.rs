@@ -1,10 +1,10 @@
 //! End-to-end tests of `squall why`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::common::{
     add_http_program, assert_contains, directory_with, edit, err, expect_status, nginx_directory,
-    out, out_json, read, run_unwrapped, squall, squall_line, write,
+    out, out_json, read, run, run_unwrapped, squall, squall_line, write,
 };
 
 const SCENARIO: &str = "
@@ -95,9 +95,9 @@ fn run_names_the_hop_and_the_fault_of_a_lost_write() {
     let text = interrupt_writes("queue-pop", &["api", "worker"], "kill: worker", "run");
     let parts = [
         " acknowledged write",
-        "worker loses an item that it received from redis",
+        "worker received a write, and never forwarded it",
         "redis → worker \"order",
-        "worker killed worker never sent it to redis",
+        "worker killed, ready again at",
     ];
     assert_contains(&text, &parts);
     assert!(!text.contains("read →") && !text.contains("appendfsync"), "{text}");
@@ -110,7 +110,7 @@ fn write_that_a_datastore_did_not_persist_is_reported_with_its_settings() {
     assert_contains(
         &text,
         &[
-            "redis acknowledges a write before it stores it",
+            "redis stopped before a write appeared in any of its files",
             "only with `appendonly yes` and `appendfsync always`",
         ],
     );
@@ -122,8 +122,8 @@ fn lost_update_is_explained_by_the_concurrent_request() {
     let project = orders("update", "lost-update", &["api"]);
     let run = squall(&project, &["run", ".", "--experiment", "no faults, 4 concurrent writers"]);
     let parts = [
-        "to api overwrite each other's writes in redis",
-        "from a concurrent request; does not contain",
+        "a concurrent request stored the values in redis again, and omitted one",
+        "with the earlier values, and without",
     ];
     assert_contains(&crate::common::unwrapped(&out(&run)), &parts);
 }
@@ -135,7 +135,7 @@ fn why_names_the_repeated_hop_of_a_duplicate_and_shows_file_writes() {
     let text = interrupt_writes("retry", &["api", "ledger"], step, "why");
     let parts = [
         " duplicated",
-        "api repeats a write, and ledger applies it again",
+        "api sent the same write again, to ledger",
         "fault partition: redis and ledger",
         "redis wrote it to /",
         ".aof",
@@ -147,9 +147,44 @@ fn why_names_the_repeated_hop_of_a_duplicate_and_shows_file_writes() {
 #[needs(GUESTS, PYTHON, REDIS)]
 fn loss_behind_an_encoded_hop_is_not_attributed_to_the_last_visible_host() {
     let text = interrupt_writes("encoded", &["api"], "kill: redis", "why");
-    let parts = ["was last seen in api", "api may have sent it to redis", "fault redis: killed"];
+    let parts = ["was last seen in api", "api also called redis", "fault redis: killed"];
     assert_contains(&text, &parts);
-    assert!(!text.contains("api lost a write"), "{text}");
+    assert!(!text.contains("help:"), "{text}");
+}
+
+#[test]
+#[needs(GUESTS, PYTHON, REDIS)]
+fn write_that_is_stored_and_not_read_is_only_reported_as_last_seen() {
+    let text = interrupt_writes("stale-cache", &["api"], "kill: redis", "run");
+    let parts = [
+        "a missing write was last seen in redis",
+        "api | serving the cached list",
+        "redis got no request during the last read",
+    ];
+    assert_contains(&text, &parts);
+    assert!(!text.contains("help:"), "{text}");
+}
+
+#[test]
+fn wrong_total_is_explained_by_a_transfer_that_repeated_a_write() {
+    let line = "run scenarios/splitdim/three-faults.yaml --variant buggy --seed 1";
+    let text = run(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), line, 1);
+    let (_, explanation) =
+        text.split_once("called kvstore again after it got no response").expect(&text);
+    assert!(explanation.contains("25% loss") && !explanation.contains("killed"), "{text}");
+
+    // The same account is written twice, with consecutive versions.
+    let puts = explanation
+        .lines()
+        .filter_map(|line| line.split_once("POST /api/put ")?.1.rsplit_once(": "));
+    let puts =
+        Vec::from_iter(puts.map(|(body, result)| {
+            (serde_json::from_str::<serde_json::Value>(body).unwrap(), result)
+        }));
+    let position = puts.iter().position(|(_, result)| *result == "response not read").expect(&text);
+    let [(first, _), (again, _)] = [&puts[position], &puts[position + 1]];
+    assert_eq!(first["key"], again["key"], "{text}");
+    assert_eq!(first["version"].as_i64().map(|it| it + 1), again["version"].as_i64(), "{text}");
 }
 
 #[test]
@@ -174,7 +209,7 @@ phases:
     let text = out(&expect_status(&project, "why run.json", 0));
     let parts = [
         "exited with status 28",
-        "network: partition",
+        "partition: web and tests, until",
         "may be unrelated",
         "Request 1 failed (timeout)",
     ];
@@ -191,7 +226,10 @@ system: {compose: compose.yaml, use: {app: installed}}
 phases: [{phase: a, for: 4s}]";
     let project = directory_with("why-crash", &[("compose.yaml", compose), ("x.yaml", scenario)]);
     let text = run_unwrapped(&project, "why x.yaml", 0);
-    assert_contains(&text, &["no-crash: ", "crashed with SIGSEGV", "│ oops", "No earlier fault"]);
+    assert_contains(
+        &text,
+        &["no-crash: ", "crashed with SIGSEGV", "app | oops", "and was not restarted"],
+    );
     let json = out_json(&expect_status(&project, "why x.yaml --format json", 0));
     assert_eq!(json["check"]["name"], "no-crash");
     assert_eq!(json["signature"]["class"], "SIGSEGV in app");

@@ -49,7 +49,25 @@ def encode(name):
     return name[::-1] if BUG == "encoded" else name
 
 
+class Cache:
+    """Keeps the last list for ever, once Redis has been unavailable."""
+
+    names, is_frozen = [], False
+
+    @classmethod
+    def load(cls):
+        try:
+            if not cls.is_frozen:
+                cls.names = redis("LRANGE", "orders", "0", "-1")
+        except OSError:
+            print("serving the cached list", flush=True)
+            cls.is_frozen = True
+        return cls.names
+
+
 def load():
+    if BUG == "stale-cache":
+        return Cache.load()
     if BUG == "lost-update":
         return json.loads(redis("GET", "all") or "[]")
     if BUG == "file":

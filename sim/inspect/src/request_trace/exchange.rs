@@ -59,6 +59,8 @@ pub(super) struct TracedExchange {
     /// When the callee last received input for this exchange, and whether it has acted since.
     last_input_us: Option<u64>,
     has_acted: bool,
+    /// Whether the latest child has ended without a response.
+    may_retry: bool,
     /// The callee's task that reads the request.
     reader: Option<task::Id>,
 }
@@ -78,6 +80,7 @@ impl TracedExchange {
             replied_us: None,
             last_input_us: None,
             has_acted: false,
+            may_retry: false,
             reader: None,
         }
     }
@@ -128,10 +131,24 @@ impl TracedExchange {
             .find_map(|packet| packet.summary.as_ref().filter(|it| it.kind != MessageKind::Interim))
     }
 
+    /// Returns the start of the request, if it reached the callee over TCP.
+    pub(super) fn delivered_request(&self) -> Option<&MessageSummary> {
+        let own = self.packets.iter().filter(|it| Some(it.source) == self.caller);
+        let mut data = own.filter(|it| it.kind == PacketKind::Data);
+        let first = data.clone().next()?;
+        let has_arrived = data.any(|it| it.sequence == first.sequence && it.arrived_us.is_some());
+        first.summary.as_ref().filter(|_| has_arrived)
+    }
+
+    /// Returns true if the caller has read a response.
+    pub(super) fn has_responded(&self) -> bool {
+        matches!(self.end, Some((_, CallEnd::Responded)))
+    }
+
     /// Returns true if the exchange succeeded.
     pub(super) fn is_success(&self) -> bool {
         let is_error = self.response().is_some_and(|summary| summary.kind == MessageKind::Error);
-        self.is_termination() || (matches!(self.end, Some((_, CallEnd::Responded))) && !is_error)
+        self.is_termination() || (self.has_responded() && !is_error)
     }
 
     fn is_in_progress(&self, at_us: u64) -> bool {
@@ -316,6 +333,7 @@ impl Scan {
         {
             self.all[parent].last_input_us = Some(at_us);
             self.all[parent].has_acted = false;
+            self.all[parent].may_retry = call.end.is_some_and(|(_, end)| end != CallEnd::Responded);
         }
         parent
     }
@@ -338,7 +356,13 @@ impl Scan {
         let of_task = of_task.filter(|_| open.clone().filter(reads).count() <= 1);
         let of_connection = previous.and_then(|index| self.all[index].parent);
         let mut previous_parents = of_task.into_iter().chain(of_connection);
-        if let Some(index) = previous_parents.find(|index| self.all[*index].is_in_progress(at_us)) {
+        // A pooled connection and its task serve other requests between two calls of this one.
+        let continues = |index: &usize| {
+            let exchange = &self.all[*index];
+            let has_input = exchange.last_input_us.is_some_and(|us| at_us - us <= HANDOFF_MAX_US);
+            exchange.is_in_progress(at_us) && (reads(index) || (has_input && !exchange.has_acted))
+        };
+        if let Some(index) = previous_parents.find(continues) {
             return (Some(index), Attribution::Certain);
         }
         // Assume that work is done in arrival order. An exchange that has waited long may have
@@ -350,7 +374,8 @@ impl Scan {
             let exchange = &self.all[*index];
             let input_us = exchange.last_input_us?;
             let is_stale = at_us - input_us > HANDOFF_MAX_US;
-            let is_done = is_stale && (exchange.has_acted || is_new);
+            // A retry after a failed call may need a new connection.
+            let is_done = is_stale && (exchange.has_acted || (is_new && !exchange.may_retry));
             (!is_done).then_some((is_stale, exchange.has_acted, input_us))
         };
         let candidates = open.filter_map(|index| Some((order(&index)?, index)));

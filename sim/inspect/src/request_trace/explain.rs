@@ -3,17 +3,14 @@
 
 use std::io::ErrorKind;
 
-use squall_container::images::haproxy::{ServerStateChange, server_state_change};
 use squall_platform_simulated::hooks::CallEnd;
-use squall_record::{Event, Failure, HttpResult, RequestTrace, RunRecord};
+use squall_record::{Failure, HttpResult, RequestTrace, RunRecord};
 
 use super::exchange::TracedExchange;
-use super::fault::{MatchedFault, format_time, is_stopped, latest_active_fault};
+use super::fault::{MatchedFault, is_stopped, latest_active_fault};
 use super::summary::MessageKind;
 
 const REASONS_MAX: usize = 3;
-/// Maximum length in bytes of a quoted log line.
-const LINE_MAX: usize = 160;
 /// A response that takes longer than this counts as slow.
 const SLOW_US: u64 = 50_000;
 
@@ -40,11 +37,8 @@ pub(super) fn explain_outcome(
     let (mut reasons, mut caveat): (Vec<String>, _) = (Vec::new(), None);
     for (exchange, index, times) in causes.iter().copied().take(REASONS_MAX) {
         let faults = MatchedFault::affecting(record, exchange, analysis.end_us(exchange));
-        let description = analysis.describe(exchange, times, &faults);
-        let context =
-            if faults.is_empty() { analysis.extra_context(exchange) } else { String::new() };
         caveat = caveat.or_else(|| analysis.uncertainty_note(index));
-        reasons.push(description + &context);
+        reasons.push(analysis.describe(exchange, times, &faults));
         for fault in faults {
             fault.add_to(trace);
         }
@@ -211,67 +205,6 @@ impl Analysis<'_> {
         };
         let (from, to) = (&exchange.from, &exchange.to);
         format!("{from} called {to}, which {action}{what}{times}{ongoing}")
-    }
-
-    /// For an error that no fault explains, returns the callee's related log line and any fault
-    /// active on other hosts. The callee may have reacted to such a fault earlier.
-    fn extra_context(&self, exchange: &TracedExchange) -> String {
-        let is_refusal = match exchange.end {
-            Some((_, CallEnd::Responded)) => !exchange.is_success(),
-            Some((_, end)) => matches!(end, CallEnd::ClosedByPeer | CallEnd::Failed(_)),
-            None => false,
-        };
-        if !is_refusal {
-            return String::new();
-        }
-        let end_us = self.end_us(exchange);
-        let logged =
-            self.related_log_line(exchange, end_us).map(|line| format!("; it logged {line}"));
-        let active_fault = latest_active_fault(self.record, end_us)
-            .map(|what| format!("; active fault elsewhere: {what}"));
-        logged.unwrap_or_default() + &active_fault.unwrap_or_default()
-    }
-
-    /// Returns the callee's error log line during the exchange, or else an earlier event, such as a
-    /// backend going down.
-    fn related_log_line(&self, exchange: &TracedExchange, end_us: u64) -> Option<String> {
-        let quote = |at_us: u64, text: &str| {
-            let text = &text[..text.floor_char_boundary(LINE_MAX)];
-            format!("at {}: \"{text}\"", format_time(at_us))
-        };
-        let lines = &self.record.log.lines;
-        let from = lines.partition_point(|line| line.at_us < exchange.started_us);
-        let to = lines.partition_point(|line| line.at_us <= end_us);
-        let mut during = lines[from..to].iter().rev();
-        let is_error_line = |text: &str| {
-            ["[error]", "ERROR", "FATAL", "WARN"].iter().any(|word| text.contains(word))
-        };
-        if let Some(line) =
-            during.find(|line| line.host == exchange.to && is_error_line(&line.text))
-        {
-            return Some(quote(line.at_us, &line.text));
-        }
-        // If the scenario specifies preemptions, the last one is the likely cause.
-        let mut earlier = lines[..to].iter().rev();
-        if let Some(line) = earlier.find(|line| line.host == exchange.to && line.is_preemption) {
-            return Some(quote(line.at_us, &line.text));
-        }
-        let events = self.record.events.iter().rev();
-        let mut before = events.skip_while(|timed| timed.at_us > end_us);
-        let note = before.find(|timed| {
-            let is_failure = match &timed.event {
-                Event::ContainerExited(_)
-                | Event::ProcessCrashed { .. }
-                | Event::ProcessFailed(_)
-                | Event::Unhealthy => true,
-                Event::ServerChanged(line) => {
-                    server_state_change(line) != Some(ServerStateChange::Up)
-                }
-                _ => false,
-            };
-            timed.host == exchange.to && is_failure
-        })?;
-        Some(quote(note.at_us, &note.event.to_string()))
     }
 
     /// Returns a caveat if the attribution of an exchange to this request is uncertain.

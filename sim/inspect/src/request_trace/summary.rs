@@ -1,6 +1,7 @@
-//! Summarizes a message for display: the first line of HTTP, the first PostgreSQL message, or the
-//! name in a DNS query. Other data is shown as a byte count.
+//! Summarizes a message for display: the first line of HTTP, the first PostgreSQL message, a Redis
+//! command, or the name in a DNS query. Other data is shown as a byte count.
 
+use memchr::memmem;
 use squall_platform_simulated::protocol::{DnsMessage, StartLine};
 
 /// Maximum length of quoted text, in characters.
@@ -13,11 +14,15 @@ pub(super) struct MessageSummary {
     pub(super) kind: MessageKind,
     /// The queried name, if this is an NXDOMAIN response.
     pub(super) unknown: Option<String>,
+    /// The start of the body of an HTTP request, if it is in the same packet.
+    body: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MessageKind {
     Normal,
+    /// A request that is known not to change data.
+    Read,
     Error,
     /// A `100 Continue`, which precedes the final response.
     Interim,
@@ -31,7 +36,14 @@ impl MessageSummary {
     }
 
     fn new(text: impl Into<String>, kind: MessageKind) -> Self {
-        Self { text: text.into(), kind, unknown: None }
+        Self { text: text.into(), kind, unknown: None, body: String::new() }
+    }
+
+    /// Returns the text, followed by the start of the body with its credentials masked.
+    pub(super) fn with_body(&self) -> String {
+        let mut body = self.body.clone();
+        squall_scenario::mask_body_credentials([&mut body]);
+        format!("{} {}", self.text, abbreviate(body.as_bytes())).trim_end().to_owned()
     }
 }
 
@@ -40,12 +52,18 @@ impl MessageSummary {
 pub(super) fn summarize(data: &[u8], is_request: bool) -> MessageSummary {
     http(data)
         .or_else(|| postgres(data, is_request))
+        .or_else(|| redis(data, is_request))
         .unwrap_or_else(|| MessageSummary::normal(format!("{} bytes", data.len())))
 }
 
 fn http(data: &[u8]) -> Option<MessageSummary> {
     Some(match StartLine::parse(data)? {
-        StartLine::Request(request) => MessageSummary::normal(request),
+        StartLine::Request(request) => {
+            let body = memmem::find(data, b"\r\n\r\n").map_or(&[][..], |at| &data[at + 4..]);
+            let body = String::from_utf8_lossy(body).into_owned();
+            let summary = MessageSummary { body, ..MessageSummary::normal(request) };
+            MessageSummary { kind: read_if(&summary.text, &["GET", "HEAD"]), ..summary }
+        }
         StartLine::Status(100) => MessageSummary::new("HTTP 100", MessageKind::Interim),
         StartLine::Status(status) => {
             MessageSummary::new(format!("HTTP {status}"), error_if(status >= 500))
@@ -63,8 +81,8 @@ fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
     };
     if is_request && number(0)? as usize == data.len() {
         return match number(4)? {
-            0x0003_0000 => Some(MessageSummary::normal("PostgreSQL startup")),
-            80_877_103 => Some(MessageSummary::normal("SSLRequest")),
+            0x0003_0000 => Some(MessageSummary::new("PostgreSQL startup", MessageKind::Read)),
+            80_877_103 => Some(MessageSummary::new("SSLRequest", MessageKind::Read)),
             80_877_102 => Some(MessageSummary::normal("CancelRequest")),
             _ => None,
         };
@@ -78,7 +96,8 @@ fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
     }
     let quoted = |name: &str, text: &[u8]| {
         let text = text.split(|byte| *byte == 0).next().unwrap_or_default();
-        MessageSummary::normal(format!("{name} \"{}\"", abbreviate(text)))
+        let text = abbreviate(text);
+        MessageSummary::new(format!("{name} \"{text}\""), read_if(&text, &["SELECT", "BEGIN"]))
     };
     Some(match (is_request, kind) {
         (true, b'Q') => quoted("Query", body),
@@ -90,7 +109,7 @@ fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
         (true, b'S') => MessageSummary::normal("Sync"),
         (true, b'C') => MessageSummary::normal("Close"),
         (true, b'X') => MessageSummary::new("Terminate", MessageKind::Termination),
-        (true, b'p') => MessageSummary::normal("password"),
+        (true, b'p') => MessageSummary::new("password", MessageKind::Read),
         (false, b'E') => {
             let mut fields = body.split(|byte| *byte == 0);
             let message = fields.find_map(|field| field.strip_prefix(b"M"))?;
@@ -111,6 +130,25 @@ fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
     })
 }
 
+/// Returns the name of a Redis command, or a reply that is a status, an error or an integer
+/// (<https://redis.io/docs/latest/develop/reference/protocol-spec/>).
+fn redis(data: &[u8], is_request: bool) -> Option<MessageSummary> {
+    const READS: [&str; 10] =
+        ["AUTH", "CLIENT", "GET", "HELLO", "HGET", "HGETALL", "LRANGE", "MGET", "PING", "SELECT"];
+    let text = String::from_utf8_lossy(data);
+    let (first, rest) = text.split_once("\r\n")?;
+
+    if is_request {
+        let name = rest
+            .split("\r\n")
+            .nth(1)
+            .filter(|_| first.starts_with('*') && rest.starts_with('$'))?;
+        return Some(MessageSummary::new(abbreviate(name.as_bytes()), read_if(name, &READS)));
+    }
+    let reply = first.strip_prefix(['+', '-', ':'])?;
+    Some(MessageSummary::new(abbreviate(reply.as_bytes()), error_if(first.starts_with('-'))))
+}
+
 /// Summarizes a DNS query or response (RFC 1035, 4.1).
 pub(super) fn dns(data: &[u8], is_request: bool) -> MessageSummary {
     let DnsMessage { name, code, .. } = DnsMessage::parse(data);
@@ -123,11 +161,19 @@ pub(super) fn dns(data: &[u8], is_request: bool) -> MessageSummary {
         },
         kind: error_if(!is_request && code != 0),
         unknown: (!is_request && code == 3).then_some(name),
+        body: String::new(),
     }
 }
 
 fn error_if(is_error: bool) -> MessageKind {
     if is_error { MessageKind::Error } else { MessageKind::Normal }
+}
+
+/// Returns the kind of a request that begins with `text`. `reads` are the verbs that change no data.
+fn read_if(text: &str, reads: &[&str]) -> MessageKind {
+    let verb = text.split(' ').next().unwrap_or_default();
+    let is_read = reads.iter().any(|it| it.eq_ignore_ascii_case(verb));
+    if is_read { MessageKind::Read } else { MessageKind::Normal }
 }
 
 fn abbreviate(text: &[u8]) -> String {
@@ -151,7 +197,7 @@ mod tests {
     #[test]
     fn http_summary_is_its_first_line() {
         let get = summarize(b"GET /data?a=1 HTTP/1.1\r\nhost: x\r\n\r\n", true);
-        assert_eq!(get, summary("GET /data?a=1", false));
+        assert_eq!(get, MessageSummary::new("GET /data?a=1", MessageKind::Read));
         let bad = summarize(b"HTTP/1.1 502 Bad Gateway\r\n\r\n", false);
         assert_eq!(bad, summary("HTTP 502", true));
     }
@@ -161,12 +207,23 @@ mod tests {
         let query = b"Q\0\0\0\x13INSERT  INTO t\0";
         assert_eq!(summarize(query, true), summary("Query \"INSERT INTO t\"", false));
         let parse = b"P\0\0\0\x13one\0SELECT 1\0\0\0";
-        assert_eq!(summarize(parse, true), summary("Parse \"SELECT 1\"", false));
+        assert_eq!(
+            summarize(parse, true),
+            MessageSummary::new("Parse \"SELECT 1\"", MessageKind::Read)
+        );
         let error = b"E\0\0\0\x1fSFATAL\0C57P01\0Mgoing down\0\0";
         let expected = summary("ErrorResponse \"going down\"", true);
         assert_eq!(summarize(error, false), expected);
         let startup = b"\0\0\0\x09\0\x03\0\0\0";
-        assert_eq!(summarize(startup, true), summary("PostgreSQL startup", false));
+        assert_eq!(summarize(startup, true).text, "PostgreSQL startup");
+    }
+
+    #[test]
+    fn redis_summary_is_its_command_without_arguments() {
+        let auth = summarize(b"*2\r\n$4\r\nAUTH\r\n$2\r\npw\r\n", true);
+        assert_eq!(auth, MessageSummary::new("AUTH", MessageKind::Read));
+        assert_eq!(summarize(b"*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", true), summary("INCR", false));
+        assert_eq!(summarize(b"-READONLY replica\r\n", false), summary("READONLY replica", true));
     }
 
     #[test]

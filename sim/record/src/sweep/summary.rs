@@ -232,8 +232,8 @@ impl SweepSummary {
             }
             _ if self.is_partial() => None,
             0 => None,
-            1 => Some("1 property was never satisfied".to_owned()),
-            _ => Some(format!("{count} properties were never satisfied")),
+            1 => Some("1 check was never satisfied".to_owned()),
+            _ => Some(format!("{count} checks were never satisfied")),
         }
     }
 

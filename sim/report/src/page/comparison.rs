@@ -14,7 +14,7 @@ pub fn write(
     let [one, other] = runs.each_ref().map(|run| run.record.summary.scenario.as_str());
     let scenario = if one == other { one.to_owned() } else { format!("{one} and {other}") };
     let title = format!("{scenario}: {} and {}", runs[0].name, runs[1].name);
-    with_overview(out, &title, runs, |out| {
+    with_overview(out, &title, runs, sections::head, |out| {
         writeln!(
             out,
             "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n<div class=\"side-by-side\">",

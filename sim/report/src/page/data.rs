@@ -8,11 +8,12 @@ use base64::prelude::BASE64_STANDARD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use serde::Serialize;
-use squall_record::{HttpExchange, Name, PlatformKind, Pod, RequestRecord, RunRecord};
+use squall_record::{Event, HttpExchange, Name, PlatformKind, RequestRecord, RunRecord, Verdict};
 
 use super::selection::{self, NotableRequest};
 use super::served::ServedCounts;
-use crate::{operation, timeline};
+use crate::operation;
+use crate::timeline::{self, NO_POWER, PodInterval};
 
 /// Maximum number of pods or containers shown in the state timeline chart.
 const LANES_MAX: usize = 40;
@@ -97,7 +98,7 @@ impl<'a> PageContent<'a> {
         notable: &[NotableRequest],
         points_max: usize,
     ) -> Self {
-        let end = timeline::end_us(record);
+        let end = charts_end_us(record);
         let mut names = Names::default();
         let (mut ok, mut failed) = (Vec::new(), Vec::new());
         let detailed = notable.iter().map(|one| one.index).chain(record.exchanges.keys().copied());
@@ -160,6 +161,20 @@ impl<'a> PageContent<'a> {
     }
 }
 
+/// Returns the end of the charts. They omit the ending of a run that passed without any further error or event.
+fn charts_end_us(record: &RunRecord) -> u64 {
+    let phases_us = record.summary.phases.last().map(|phase| phase.to_ms * 1000);
+    let is_uneventful = |from_us: &u64| {
+        let mut requests = record.requests.iter().filter(|it| it.sent_us >= *from_us);
+        let mut events = record.events.iter().filter(|it| it.at_us >= *from_us);
+        requests.all(RequestRecord::is_ok) && events.all(|it| it.event == Event::ScenarioEnded)
+    };
+
+    let may_omit =
+        record.summary.verdict == Verdict::Passed && record.summary.experiments.is_empty();
+    phases_us.filter(|us| may_omit && is_uneventful(us)).unwrap_or(timeline::end_us(record))
+}
+
 /// The input of the viewer, which the page decompresses on first use.
 #[derive(Debug, Serialize)]
 struct ViewerContent<'a> {
@@ -207,10 +222,10 @@ fn details(one: &NotableRequest, record: &RunRecord) -> Details {
 
 impl<'a> Lane<'a> {
     /// Builds the state timeline of one pod, merging adjacent states that render identically.
-    fn new(name: &'a Name, history: &[(u64, u64, &'a Pod)]) -> Self {
+    fn new(name: &'a Name, history: &[PodInterval<'a>]) -> Self {
         let mut states: Vec<State<'_>> = Vec::new();
-        for (from, to, pod) in history {
-            let (from, to, status, is) = (*from, *to, pod.status.as_str(), Health::from_pod(pod));
+        for state @ &PodInterval { from_us: from, to_us: to, status, .. } in history {
+            let is = Health::new(state);
             match states.last_mut() {
                 Some(last) if (last.to, last.status, last.is) == (from, status, is) => last.to = to,
                 _ if to > from => states.push(State { from, to, status, is }),
@@ -223,10 +238,10 @@ impl<'a> Lane<'a> {
 }
 
 impl Health {
-    fn from_pod(pod: &Pod) -> Self {
-        const DOWN: [&str; 6] = ["exited", "paused", "unhealthy", "dead", "Error", "BackOff"];
-        let status = pod.status.as_str();
-        if pod.ready {
+    fn new(&PodInterval { status, is_ready, .. }: &PodInterval<'_>) -> Self {
+        const DOWN: [&str; 7] =
+            ["exited", "paused", "unhealthy", "dead", "Error", "BackOff", NO_POWER];
+        if is_ready {
             Self::Ready
         } else if DOWN.iter().any(|word| status.contains(word)) {
             Self::Down

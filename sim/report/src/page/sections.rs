@@ -4,23 +4,22 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use squall_record::{
-    Cause, Latency, Name, PlatformKind, RequestRecord, RunRecord, Summary, Verdict,
+    Cause, Latency, Name, PlatformKind, RequestRecord, RunRecord, Summary, Verdict, describe_check,
+    untrusted,
 };
 
 use super::selection::NotableRequest;
 use crate::checks::{self, CheckRow};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
-use crate::experiments;
-use crate::explanation::Explanation;
+use crate::explanation::{Explanation, Size};
 use crate::time::{clock, millis, span};
-use crate::{activity, containers, headline, operation, outages, reasons};
+use crate::{activity, containers, headline, operation, outages, phases, reasons};
 
 /// Maximum number of rows in the event table.
 const EVENTS_MAX: usize = 300;
 
-/// Number of phases whose checks are expanded. Phases with a check that did not pass are always
-/// expanded.
-const EXPANDED_MAX: usize = 6;
+/// Lists up to this length are expanded.
+const EXPANDED_MAX: usize = 12;
 
 /// Maximum number of checks listed next to the verdict.
 const NOT_PASSED_MAX: usize = 5;
@@ -40,25 +39,50 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
         None => writeln!(out, "<p class=\"brand\">Squall</p>\n<h1>{scenario}</h1>")?,
     }
     headline(out, record)?;
-    let explanations = Explanation::all(record);
-    for Explanation { title, lines, .. } in &explanations {
-        let (title, lines) = (HtmlEscaped(title), lines.join("\n"));
-        let lines = HtmlEscaped(&lines);
-        writeln!(
-            out,
-            "<div class=\"finding\">\n<h2>{title}</h2>\n<pre tabindex=\"0\">{lines}</pre>\n</div>"
-        )?;
+    if record.experiments().len() > 1 {
+        super::experiments::write_list(out, record.experiments(), |_| None)?;
     }
-    if explanations.is_empty() {
-        write_not_passed(out, summary)?;
+    write_outcome(out, record)?;
+    writeln!(out, "</header>")
+}
+
+/// Writes what the phases and the failure show, and the replay command.
+pub(super) fn write_outcome(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    write_explanation(out, record)?;
+    if record.verdict() == Verdict::Passed {
+        for (name, outcome) in phases::outcomes(record) {
+            writeln!(
+                out,
+                "<p class=\"outcome\"><b>{}</b> {}.</p>",
+                HtmlEscaped(name),
+                HtmlEscaped(&outcome)
+            )?;
+        }
     }
+
     if let Some(replay) = crate::replay::command(record) {
         command(out, "Replay this run", &replay)?;
     }
     if let Some(warning) = crate::replay::warning(record.nondeterminism()) {
         writeln!(out, "<p class=\"open\">Warning: {}.</p>", HtmlEscaped(&warning))?;
     }
-    writeln!(out, "</header>")
+    Ok(())
+}
+
+/// Writes the explanation of the first failure, or else the checks that did not pass.
+fn write_explanation(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let Some(explanation) = Explanation::first(record, Size::brief(&record.summary)) else {
+        return write_not_passed(out, &record.summary);
+    };
+
+    let help = explanation.help.map(|help| format!("help: {help}"));
+    let lines = Vec::from_iter(explanation.lines().into_iter().chain(help)).join("\n");
+    writeln!(
+        out,
+        "<div class=\"finding\">\n<h2>{}</h2>\n<pre tabindex=\"0\">{}</pre>\n</div>",
+        HtmlWithCode(&explanation.title),
+        HtmlEscaped(&lines)
+    )
 }
 
 /// Writes the description, the origin and the totals of the run.
@@ -68,7 +92,7 @@ pub(super) fn write_run_info(out: &mut impl Write, record: &RunRecord) -> io::Re
     if let Some(description) = &record.origin.description {
         writeln!(out, "<p class=\"about\">{}</p>", HtmlWithCode(description))?;
     }
-    writeln!(out, "<p class=\"run-info\">{}</p>", HtmlEscaped(&describe_run(record)))?;
+    writeln!(out, "<p class=\"run-info\">{}.</p>", HtmlEscaped(&describe_run(record)))?;
     let requests = record.counted_requests();
     let mut metrics = match requests.clone().map(|one| one.latency_us).max() {
         Some(max_us) => vec![
@@ -88,25 +112,6 @@ pub(super) fn write_run_info(out: &mut impl Write, record: &RunRecord) -> io::Re
     }
     writeln!(out, "</dl>")?;
     writeln!(out, "</section>")
-}
-
-/// Writes the result of each experiment.
-pub(super) fn write_experiments(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    if record.experiments().is_empty() {
-        return Ok(());
-    }
-    section(out, "Experiments", &["result", "experiment", "effect"])?;
-    for one in record.experiments() {
-        let (label, passed) = experiments::label(one);
-        let (class, name, detail) =
-            (mark(passed).0, HtmlEscaped(&one.name), experiments::detail(one));
-        writeln!(
-            out,
-            "<tr><td class=\"text {class}\">{label}</td><td class=\"text\">{name}</td><td class=\"text\">{}</td></tr>",
-            HtmlEscaped(&detail)
-        )?;
-    }
-    end_section(out)
 }
 
 /// Writes sections that are hidden until the reader expands them, unless there are none.
@@ -141,7 +146,7 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
     if let Some(detail) = headline::detail(record) {
         write!(out, " <span class=\"impact\">{}</span>", HtmlEscaped(&detail))?;
     }
-    let scope = record.verdict_suffix();
+    let scope = record.scope().verdict_suffix();
     if !scope.is_empty() {
         write!(out, "<span class=\"open\">{}</span>", HtmlEscaped(&scope))?;
     }
@@ -400,55 +405,50 @@ pub(super) fn write_events(
     end_section(out)
 }
 
-/// Writes the results of the invariants, of each phase's expectations and of the properties.
+/// Writes the results of all checks. Long lists of passed or unmet ones are collapsed.
 pub(super) fn write_checks(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     writeln!(out, "<section class=\"checks\">\n<h2>Checks</h2>")?;
-    let phases = summary.phases.iter();
-    let phases =
-        phases.map(|phase| (phase.name.as_str(), checks::expectations(phase).collect::<Vec<_>>()));
-    let (properties, invariants): (Vec<_>, Vec<_>) =
-        checks::invariants(summary).partition(CheckRow::is_property);
-    let has_properties = !properties.is_empty() || !summary.unmet.is_empty();
-    let all = [("Invariants", invariants)].into_iter().chain(phases);
-    let all: Vec<(&str, Vec<CheckRow<'_>>)> =
-        all.filter(|(_, results)| !results.is_empty()).collect();
-    let is_empty = all.is_empty() && !has_properties;
-    // Groups with a check that did not pass come first, then others up to the limit.
-    let (mut shown, mut rest): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|(_, all)| all.iter().any(|one| one.passed != Some(true)));
-    let remaining = EXPANDED_MAX.saturating_sub(shown.len()).min(rest.len());
-    shown.extend(rest.drain(..remaining));
-    write_check_groups(out, shown)?;
-    if !rest.is_empty() {
-        let more = rest.len();
-        writeln!(out, "<details>\n<summary>All checks passed in {more} more phases</summary>")?;
-        write_check_groups(out, rest)?;
+    let mut all = Vec::from_iter(checks::invariants(summary));
+    all.extend(summary.phases.iter().flat_map(checks::expectations));
+    all.sort_by_key(|one| (one.passed != Some(false), one.passed.is_some()));
+    let (others, passed) = all.split_at(all.partition_point(|one| one.passed != Some(true)));
+    let open = |count: usize| if count <= EXPANDED_MAX { " open" } else { "" };
+
+    write_check_list(out, others)?;
+    if let count @ 1.. = passed.len() {
+        writeln!(out, "<details{}>\n<summary>{count} passed</summary>", open(count))?;
+        write_check_list(out, passed)?;
         writeln!(out, "</details>")?;
     }
-    if has_properties {
-        write_properties(out, properties, summary)?;
-    }
-    if is_empty {
+
+    if let count @ 1.. = summary.unmet.len() {
+        writeln!(
+            out,
+            "<details{}>\n<summary>{count} not satisfied in this run</summary>\n<ul class=\"check-list\">",
+            open(count)
+        )?;
+        for one in &summary.unmet {
+            let location = one.location.as_ref().map(|location| format!(" ({location})"));
+            let detail = format!("{}{}", one.detail, location.unwrap_or_default());
+            write_check(out, &one.name, ("note", "UNMET"), &detail)?;
+        }
+        writeln!(out, "</ul>\n</details>")?;
+    } else if all.is_empty() {
         writeln!(out, "<p class=\"note\">The scenario has no checks.</p>")?;
     }
     writeln!(out, "</section>")
 }
 
-fn write_check_groups(
-    out: &mut impl Write,
-    phases: Vec<(&str, Vec<CheckRow<'_>>)>,
-) -> io::Result<()> {
-    for (heading, all) in phases {
-        writeln!(out, "<h3>{}</h3>", HtmlEscaped(heading))?;
-        write_check_list(out, &all)?;
-    }
-    Ok(())
-}
-
 fn write_check_list(out: &mut impl Write, all: &[CheckRow<'_>]) -> io::Result<()> {
     writeln!(out, "<ul class=\"check-list\">")?;
     for one in all {
-        write_check(out, one.what, mark(one.passed), &one.detail)?;
+        let phase = one.phase.map(|phase| format!(" in “{phase}”")).unwrap_or_default();
+        write_check(
+            out,
+            &format!("{}{phase}", describe_check(one.what)),
+            mark(one.passed),
+            &one.detail,
+        )?;
     }
     writeln!(out, "</ul>")
 }
@@ -466,50 +466,30 @@ fn write_check(
     )
 }
 
-/// Writes the properties, failed ones first. Long lists of passed or unmet ones are collapsed.
-fn write_properties(
-    out: &mut impl Write,
-    mut all: Vec<CheckRow<'_>>,
-    summary: &Summary,
-) -> io::Result<()> {
-    all.sort_by_key(|one| (one.passed != Some(false), one.passed.is_some()));
-    let (others, passed) = all.split_at(all.partition_point(|one| one.passed != Some(true)));
-    let open = |count: usize| if count <= EXPANDED_MAX { " open" } else { "" };
-    writeln!(out, "<h3>Properties</h3>")?;
-    write_check_list(out, others)?;
-    if let count @ 1.. = passed.len() {
-        writeln!(out, "<details{}>\n<summary>{count} passed</summary>", open(count))?;
-        write_check_list(out, passed)?;
-        writeln!(out, "</details>")?;
-    }
-    if let count @ 1.. = summary.unmet.len() {
-        writeln!(
-            out,
-            "<details{}>\n<summary>{count} not satisfied in this run</summary>\n<ul class=\"check-list\">",
-            open(count)
-        )?;
-        for one in &summary.unmet {
-            let location = one.location.as_ref().map(|location| format!(" ({location})"));
-            let detail = format!("{}{}", one.detail, location.unwrap_or_default());
-            write_check(out, &one.name, ("note", "UNMET"), &detail)?;
-        }
-        writeln!(out, "</ul>\n</details>")?;
-    }
-    Ok(())
-}
-
 /// Writes the run's notes.
 pub(super) fn write_notes(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let Summary { notes, verbose_notes, .. } = &record.summary;
-    let notes = [&record.verdict_notes()[..], notes, verbose_notes].concat();
+    let Summary { notes, verbose_notes, computation_notes, .. } = &record.summary;
+    let notes = [&record.verdict_notes()[..], notes, computation_notes, verbose_notes].concat();
     if notes.is_empty() {
         return Ok(());
     }
     writeln!(out, "<section>\n<h2>Notes</h2>\n<ul>")?;
     for note in &notes {
-        writeln!(out, "<li>{}</li>", HtmlEscaped(note).to_string().replace('\n', "<br>"))?;
+        writeln!(
+            out,
+            "<li>{}</li>",
+            HtmlWithCode(&sentence(record, note)).to_string().replace('\n', "<br>")
+        )?;
     }
     writeln!(out, "</ul>\n</section>")
+}
+
+/// Returns a note as a sentence, in which the name of a service keeps its case.
+fn sentence(record: &RunRecord, note: &str) -> String {
+    untrusted::sentence(
+        note,
+        &Vec::from_iter(record.origin.containers.iter().map(|it| it.name.as_str())),
+    )
 }
 
 /// Writes each container's implementation and the assumptions about it.
@@ -533,7 +513,7 @@ pub(super) fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::
                     HtmlWithCode(first),
                     HtmlEscaped(more)
                 )?,
-                None => write!(out, "<small>{}</small>", HtmlWithCode(assumed))?,
+                None => write!(out, "<small>{}</small>", HtmlWithCode(&sentence(record, assumed)))?,
             }
         }
         writeln!(out, "</li>")?;
@@ -558,7 +538,7 @@ pub(super) fn write_ignored(out: &mut impl Write, summary: &Summary) -> io::Resu
         lines.extend((one.line > 0).then(|| one.line.to_string()));
     }
     for (what, files) in settings {
-        write!(out, "<li>{}", HtmlEscaped(what))?;
+        write!(out, "<li>{}", HtmlWithCode(what))?;
         for (file, lines) in files {
             let colon = if lines.is_empty() { "" } else { ":" };
             let lines = lines.join(", ");

@@ -53,7 +53,7 @@ fn scenario_case(
     } else if counts.has_only_no_effect() && summary.counts.has_only_no_effect() {
         error("no fault had an effect")
     } else if !summary.is_partial() && properties.any(PropertyTally::is_never_satisfied) {
-        error("a property was never satisfied")
+        error("a check was never satisfied")
     } else {
         (None, String::new())
     };

@@ -42,14 +42,14 @@ pub(super) fn write_tables(out: &mut impl Write, report: SweepReport<'_>) -> io:
     }
     for (label, all) in &scenarios {
         let runs = summary.runs_of(label);
-        writeln!(out, "\n  {STRONG}properties{STRONG:#} in {} of {label}", run_count(runs))?;
+        writeln!(out, "\n  {STRONG}checks{STRONG:#} in {} of {label}", run_count(runs))?;
         write_table(out, report, all, runs)?;
     }
     let names = defaults.iter().map(|one| one.name.as_str());
     let names = names.filter(|name| others.iter().all(|other| other.name != *name));
     let names = one_line(&Vec::from_iter(names.collect::<BTreeSet<_>>()).join(", "), TEXT_MAX);
     if !names.is_empty() {
-        writeln!(out, "\n  {QUIET}default properties that always passed: {names}{QUIET:#}")?;
+        writeln!(out, "\n  {QUIET}built-in checks that always passed: {names}{QUIET:#}")?;
     }
     Ok(())
 }
@@ -70,10 +70,7 @@ pub(super) fn write_never_satisfied(
         } else {
             "not all seeds have run"
         };
-        return writeln!(
-            out,
-            "\n  {QUIET}properties not satisfied so far: {count}; {reason}{QUIET:#}"
-        );
+        return writeln!(out, "\n  {QUIET}checks not satisfied so far: {count}; {reason}{QUIET:#}");
     }
     writeln!(
         out,
@@ -101,7 +98,7 @@ fn write_table(
     let results: Vec<_> = RESULTS.into_iter().filter(is_used).collect();
     let has_failed = shown.iter().any(|one| one.failed > 0);
     let mut table = TextTable::new();
-    let mut head = vec!["property", "kind"];
+    let mut head = vec!["check", "kind"];
     head.extend(results.iter().map(|(name, ..)| *name));
     head.push("passing seed");
     head.extend(has_failed.then_some("failing seed"));

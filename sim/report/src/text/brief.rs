@@ -1,4 +1,4 @@
-//! The default report: the result of each check or experiment, one explanation per distinct failure,
+//! The default report: the result of each check or experiment, the explanation of the first failure,
 //! the limitations of the run, and the verdict.
 //!
 //! Each part has its own method, so that a command can print results before it traces their causes.
@@ -13,9 +13,9 @@ use squall_record::{
     Access, Experiment, ExperimentSet, Replay, RunRecord, Signature, Summary, Verdict,
 };
 
-use super::{BAD, OPEN, STRONG, TextReport, mark, title, verdict_style};
-use crate::explanation::Explanation;
-use crate::{checks, dump, experiments, headline, replay};
+use super::{BAD, OPEN, PLAIN, STRONG, TextReport, TextTable, mark, title, verdict_style};
+use crate::explanation::{Explanation, LINE_CHARS, Size};
+use crate::{checks, dump, experiments, headline, phases, replay};
 
 /// Names up to this length are aligned.
 const NAME_WIDTH_MAX: usize = 44;
@@ -24,16 +24,25 @@ const NAME_WIDTH_MAX: usize = 44;
 const NOTE_LINES_MAX: usize = 2;
 const EVIDENCE_LINES_MAX: usize = 12;
 
-const EXPLANATIONS_MAX: usize = 3;
 const FRAMES_MAX: usize = 8;
 const NAMES_MAX: usize = 5;
 
 impl<W: Write> TextReport<W> {
-    /// Writes the title, and the result of each experiment or else of each check.
+    /// Writes the title, and the result of each experiment, or else the outcome of each phase and check.
     pub fn results(&mut self, record: &RunRecord) -> io::Result<()> {
         let summary = &record.summary;
         let title = printable(&title(&summary.scenario, summary.platform));
         writeln!(self.out, "{STRONG}{title}{STRONG:#}, seed {}", summary.seed)?;
+
+        let mut outcomes = TextTable::new();
+        for (name, outcome) in phases::outcomes(record) {
+            outcomes.row(PLAIN, [&printable(name), &printable(&outcome)]);
+        }
+        if !outcomes.is_empty() {
+            writeln!(self.out)?;
+            outcomes.write(&mut self.out)?;
+        }
+
         if !summary.experiments.is_empty() || checks::all_checks(summary).next().is_some() {
             writeln!(self.out)?;
         }
@@ -46,18 +55,9 @@ impl<W: Write> TextReport<W> {
 
     /// Writes what follows [`Self::results`]. `why` is the command that explains the failure further.
     pub fn conclusion(&mut self, record: &RunRecord, why: Option<&str>) -> io::Result<()> {
-        let (summary, explanations) = (&record.summary, Explanation::all(record));
-        explanations.iter().take(EXPLANATIONS_MAX).try_for_each(|it| self.explanation(it))?;
-        if explanations.len() > EXPLANATIONS_MAX {
-            self.dimmed_line(&format!("and {} more", explanations.len() - EXPLANATIONS_MAX))?;
-        }
+        let summary = &record.summary;
         if summary.verdict != Verdict::Passed {
-            if explanations.iter().all(|it| it.is_generic) {
-                self.other_evidence(record)?;
-            } else {
-                self.note_lines(summary, NOTE_LINES_MAX)?;
-            }
-            self.help(summary)?;
+            self.explanation(record)?;
             replay::command(record).map_or(Ok(()), |it| self.note("replay", &it))?;
             why.map_or(Ok(()), |it| self.note("why", it))?;
         }
@@ -130,8 +130,10 @@ impl<W: Write> TextReport<W> {
         let others = set.findings.iter().skip(findings.len());
         let mut lines = Vec::from_iter(others.filter_map(|row| {
             let status = match row.status {
-                // The notes of the verdict list it.
-                FindingStatus::Known if row.now.failed > 0 => return None,
+                // If it has occurred, the notes of the verdict list it.
+                FindingStatus::Known if row.now.failed > 0 || !set.not_run.is_empty() => {
+                    return None;
+                }
                 FindingStatus::Known => "is accepted, and did not occur",
                 _ => row.reason.as_deref().unwrap_or("ongoing"),
             };
@@ -158,21 +160,17 @@ impl<W: Write> TextReport<W> {
         replay: &Replay,
         row: &TrackedFinding,
     ) -> io::Result<()> {
-        let (summary, explanation) = (&record.summary, Explanation::first(record));
-        self.explanation(&explanation)?;
+        let summary = &record.summary;
+        self.explanation(record)?;
+        // The line of the experiment has no count, because its series has other writes than this run.
         let check = Signature::all(summary).first().and_then(|it| it.invariant(summary));
-        let count = check.filter(|it| !it.anomalies.is_empty()).map(|it| it.statement());
-        if let Some(count) = count.filter(|it| *it != explanation.title) {
-            writeln!(self.out, "  in this run, {}", printable(&count))?;
-        }
-        if explanation.lines.is_empty() || explanation.is_generic {
-            self.note_lines(summary, EVIDENCE_LINES_MAX)?;
+        if let Some(check) = check.filter(|it| !it.anomalies.is_empty()) {
+            writeln!(self.out, "  in this run, {}", printable(&check.statement()))?;
         }
         if summary.experiments.len() > 1 {
             self.dimmed_line("it was not reproduced with a single experiment")?;
         }
 
-        self.help(summary)?;
         self.note("replay", &replay.command("run"))?;
         match (&row.file, row.status) {
             (Some(file), FindingStatus::New) => self.note(
@@ -184,15 +182,22 @@ impl<W: Write> TextReport<W> {
         }
     }
 
-    fn explanation(&mut self, Explanation { title, lines, .. }: &Explanation) -> io::Result<()> {
-        writeln!(self.out, "\n{BAD}{title}{BAD:#}")?;
-        lines.iter().try_for_each(|line| writeln!(self.out, "  {line}"))
-    }
+    /// Writes the explanation of the first failure, with the notes and the help of the run.
+    fn explanation(&mut self, record: &RunRecord) -> io::Result<()> {
+        let summary = &record.summary;
+        let Some(explanation) = Explanation::first(record, Size::brief(summary)) else {
+            self.other_evidence(record)?;
+            let help = summary.invariants.iter().find_map(|it| it.help.as_ref());
+            return help.map_or(Ok(()), |it| self.note("help", &printable(it)));
+        };
 
-    /// Writes the help of the first check that has one.
-    fn help(&mut self, summary: &Summary) -> io::Result<()> {
-        let help = summary.invariants.iter().find_map(|it| it.help.as_ref());
-        help.map_or(Ok(()), |it| self.note("help", &printable(it)))
+        writeln!(self.out, "\n{BAD}{}{BAD:#}", explanation.title)?;
+        explanation.lines().iter().try_for_each(|line| writeln!(self.out, "  {line}"))?;
+
+        // Without a fault, the notes describe the failed startup or request.
+        let has_faults = explanation.changes.is_some_and(|it| !it.faults().is_empty());
+        self.note_lines(summary, if has_faults { 1 } else { EVIDENCE_LINES_MAX })?;
+        explanation.help.map_or(Ok(()), |it| self.note("help", &printable(it)))
     }
 
     /// Writes the notes and the first stacks of a run that has no explanation.
@@ -234,8 +239,15 @@ impl<W: Write> TextReport<W> {
         if record.verdict() == Verdict::Passed {
             self.note_lines(summary, NOTE_LINES_MAX)?;
         }
-        let notes = summary.computation_notes.iter().cloned().chain(untested(record));
-        for line in record.verdict_notes().into_iter().chain(notes).chain(lines.iter().cloned()) {
+        // A computation takes no virtual time, which matters to the checks of a phase, or if it never ends.
+        let is_timed = summary.phases.iter().any(|phase| !phase.expectations.is_empty());
+        let computations = summary.computation_notes.iter();
+        let computations = computations.filter(|_| is_timed || !summary.unsupported.is_empty());
+        let notes = computations.cloned().chain(untested(record));
+        // An explanation needs the space, and has the messages of the exits that concern it.
+        let chars_max = if record.verdict() == Verdict::Failed { LINE_CHARS } else { usize::MAX };
+        let first = record.verdict_notes().into_iter().map(|line| one_line(&line, chars_max));
+        for line in first.chain(notes).chain(lines.iter().cloned()) {
             writeln!(self.out, "  {OPEN}{}{OPEN:#}", printable(&line))?;
         }
         let (style, verdict) = (verdict_style(record.verdict()), record.verdict().as_str());

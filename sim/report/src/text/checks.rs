@@ -1,23 +1,24 @@
 //! The checks section of the terminal report: failed checks with their evidence, then inconclusive,
 //! passed and unmet ones.
 
-use squall_record::{Invariant, RunRecord, Summary};
+use squall_record::{Invariant, RunRecord, Summary, describe_check};
 
 use super::{PLAIN, QUIET, TextTable, mark};
 use crate::evidence::{self, LINE_CHARS_MAX};
-use squall_record::untrusted::{one_line, printable};
+use squall_record::untrusted::{list_names, one_line, printable};
 
 /// Maximum number of checks in a report that is not verbose.
 const ROWS_MAX: usize = 8;
 
-/// Maximum number of passed properties that get their own rows in a report that is not verbose.
-const PASSED_PROPERTIES_MAX: usize = 3;
+/// Maximum number of passed checks that get their own rows in a report that is not verbose.
+const PASSED_MAX: usize = 5;
 
 /// Maximum length of the name of a property that is aligned with those in other rows.
 const ALIGNED_NAME_MAX: usize = 48;
 
-/// Maximum length of the list of names in a row that summarizes several checks.
-const NAMES_MAX: usize = 50;
+/// Maximum number and length of the names in a row that summarizes several checks.
+const NAMES_MAX: usize = 2;
+const NAME_CHARS_MAX: usize = 30;
 
 const UNMET: &str = "UNMET";
 
@@ -69,13 +70,12 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
     let (defaults, properties): (Vec<_>, Vec<_>) =
         properties.into_iter().partition(|one| one.is_passed_default());
     let mut rows: Vec<Row<'_>> = others.into_iter().map(Row::from_check).collect();
-    let (mut met, mut expected) = (Vec::new(), 0);
+    let mut met = Vec::new();
     for phase in &summary.phases {
         for one in &phase.expectations {
-            expected += 1;
             let name = format!("{} in \"{}\"", one.what, phase.name);
             if one.passed == Some(true) {
-                met.push(name);
+                met.push((name, one.actual.clone()));
             } else {
                 let detail = format!("expected {}: {}", one.expected, one.actual);
                 rows.push(Row { passed: one.passed, name, detail, check: None });
@@ -92,36 +92,27 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
         if !check.anomalies.is_empty() {
             row.detail = check.statement();
         }
-        if check.name == "set" && check.property.is_none() {
-            "no write is lost or duplicated".clone_into(&mut row.name);
-        }
+        row.name = describe_check(&row.name).to_owned();
     }
     let not_passed = rows.partition_point(|row| row.passed != Some(true));
-    if rows.len() > ROWS_MAX {
-        let passed: Vec<String> = rows.drain(not_passed..).map(|row| row.name).collect();
-        rows.truncate(ROWS_MAX);
-        if !passed.is_empty() {
-            rows.push(Row::passed("invariants", passed.join(", ")));
-        }
-    }
-    let names = |all: &[&Invariant]| join_names(all.iter().map(|one| &one.name));
-    if properties.len() > PASSED_PROPERTIES_MAX {
-        rows.push(Row::passed(&format!("{} properties", properties.len()), names(&properties)));
+    rows.extend(properties.into_iter().map(Row::from_check));
+    rows.extend(met.into_iter().map(|(name, detail)| Row::passed(&name, detail)));
+    let mut passed = rows.split_off(not_passed);
+    rows.truncate(ROWS_MAX);
+
+    // A failure needs the space.
+    let mut others = Vec::from_iter(defaults.into_iter().map(Row::from_check));
+    if not_passed > 0 || passed.len() > PASSED_MAX {
+        others.splice(0..0, passed);
     } else {
-        rows.extend(properties.into_iter().map(Row::from_check));
+        rows.append(&mut passed);
     }
-    match met.len() {
-        0 => {}
-        count if count == expected => {
-            rows.push(Row::passed("expectations", format!("{count} of {count} met")));
-        }
-        1 => rows.push(Row::passed("1 expectation", join_names(met.iter()))),
-        count => rows.push(Row::passed(&format!("{count} expectations"), join_names(met.iter()))),
+    if others.len() > 1 {
+        let more = if rows.len() > not_passed { " more" } else { "" };
+        let names = join_names(others.iter().map(|row| &row.name));
+        others = vec![Row::passed(&format!("{}{more} checks", others.len()), names)];
     }
-    if !defaults.is_empty() {
-        let names = Vec::from_iter(defaults.iter().map(|one| one.name.as_str()));
-        rows.push(Row::passed("default properties", one_line(&names.join(", "), LINE_CHARS_MAX)));
-    }
+    rows.append(&mut others);
     (rows, not_passed.saturating_sub(ROWS_MAX))
 }
 
@@ -134,7 +125,7 @@ fn add_unmet(table: &mut TextTable, summary: &Summary, is_verbose: bool, mark_wi
     let all = &summary.unmet;
     if all.len() > 1 && !is_verbose {
         let names = join_names(all.iter().map(|one| &one.name));
-        return add(format!("{} properties not satisfied in this run: {names}", all.len()));
+        return add(format!("{} checks not satisfied in this run: {names}", all.len()));
     }
     for one in all {
         let location = one.location.as_ref().map(|location| format!(" ({location})"));
@@ -143,8 +134,8 @@ fn add_unmet(table: &mut TextTable, summary: &Summary, is_verbose: bool, mark_wi
     }
 }
 
-fn join_names<'a>(names: impl Iterator<Item = &'a String>) -> String {
-    one_line(&names.map(String::as_str).collect::<Vec<_>>().join(", "), NAMES_MAX)
+fn join_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
+    list_names(names.map(|name| one_line(name, NAME_CHARS_MAX)), NAMES_MAX)
 }
 
 impl<'a> Row<'a> {

@@ -70,7 +70,7 @@ pub(super) fn write_overview(
         return Ok(());
     }
     let mut table = TextTable::new();
-    let head = format!("phase,{noun}s,ok,failed,p50,max latency,expectations");
+    let head = format!("phase,{noun}s,ok,failed,p50,max latency,checks");
     table.add(QUIET, head.split(',').map(str::to_owned).collect());
     for phase in &summary.phases {
         let passed = phase.expectations.iter().map(|one| one.passed);

@@ -125,8 +125,13 @@ pub(super) fn write_stacks(out: &mut impl Write, record: &RunRecord) -> io::Resu
 /// Writes the run's notes and ignored settings.
 pub(super) fn write_notes(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     // The verdict line shows the first unsupported behaviour.
-    let notes =
-        summary.unsupported.iter().skip(1).chain(&summary.notes).chain(&summary.verbose_notes);
+    let notes = summary
+        .unsupported
+        .iter()
+        .skip(1)
+        .chain(&summary.notes)
+        .chain(&summary.computation_notes)
+        .chain(&summary.verbose_notes);
     let notes = Vec::from_iter(notes);
     if notes.is_empty() && summary.ignored.is_empty() {
         return Ok(());

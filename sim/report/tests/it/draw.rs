@@ -90,7 +90,7 @@ fn diagram_without_violation_shows_first_requests() {
     record.summary.invariants[0].passed = Some(true);
     let (diagram, _) = render(&record, &["increments"], None);
     assert!(
-        diagram.starts_with("no invariant violation lists a request; showing the first requests\n"),
+        diagram.starts_with("no failed check lists a request; showing the first requests\n"),
         "{diagram}"
     );
     record.requests.clear();

@@ -1,50 +1,71 @@
-//! Tests of the explanation of a failure to recover.
+//! Tests of the outcomes of phases, and of the explanation of a failure.
 
+use serde_json::json;
 use squall_record::{
-    Contact, ContactKind, HttpResult, Invariant, Line, ProcessAction, RequestRecord, RunRecord,
-    TimedEvent,
+    Contact, ContactKind, Event, Fault, HttpResult, Invariant, Line, Phase, Pod, ProcessAction,
+    RequestRecord, RunRecord, State, StateChange, TimedEvent, Verdict,
 };
 use squall_report::text::Verbosity;
+use squall_report::{page, perfetto};
 
-use crate::common::{empty_record, terminal};
+use crate::common::{empty_record, terminal, written};
 
 const SECOND_US: u64 = 1_000_000;
 
-/// `db` restarts from 5 s to 10 s, and a request through `web` and `api` fails at 60 s. `api` has
-/// last called `db` at `call_s`.
+fn request(at_s: u64, status: u16) -> RequestRecord {
+    RequestRecord::new("load".into(), at_s * SECOND_US, 0, HttpResult::Status(status))
+}
+
+fn state(at_s: u64, name: &str, is_ready: bool) -> StateChange {
+    let pod = json!({"name": name, "workload": name, "status": "running", "ready": is_ready, "restarts": 0});
+    let pod: Pod = serde_json::from_value(pod).unwrap();
+    StateChange { at_us: at_s * SECOND_US, state: State::Pod(pod) }
+}
+
+fn step(at_s: u64, event: impl Into<Event>) -> TimedEvent {
+    TimedEvent {
+        targets: vec!["db".into()],
+        ..TimedEvent::new(at_s * SECOND_US, "db", event.into())
+    }
+}
+
+/// `db` is down from 5 s to 10 s, and requests through `web` and `api` fail from 6 s on. `api` has last called
+/// `db` at `call_s`.
 fn record(call_s: u64) -> RunRecord {
     let mut record = empty_record();
-    let step =
-        |at_s: u64, action: ProcessAction| TimedEvent::new(at_s * SECOND_US, "db", action.into());
-    record.events = vec![step(5, ProcessAction::Kill), step(10, ProcessAction::Start)];
-    let request = |at_s: u64, status| {
-        RequestRecord::new("load".into(), at_s * SECOND_US, 0, HttpResult::Status(status))
-    };
-    let failed = RequestRecord { body: Some("pool closed".into()), ..request(60, 503) };
-    record.requests = vec![request(4, 200), failed];
+    record.origin.clients.insert("load".into(), "GET /".to_owned());
+    record.summary.phases =
+        vec![Phase { name: "outage".into(), from_ms: 2_000, to_ms: 20_000, ..Phase::default() }];
+    record.changes = ["web", "api", "db"].map(|name| state(0, name, true)).to_vec();
+    record.changes.extend([state(5, "db", false), state(10, "db", true)]);
+    let start = TimedEvent::new(0, "api", Event::ContainerStarted);
+    record.events = vec![start, step(5, ProcessAction::Kill), step(10, ProcessAction::Start)];
+
+    let last = RequestRecord { body: Some("pool closed".into()), ..request(60, 503) };
+    record.requests = vec![request(4, 200), request(6, 502), request(12, 503), last];
     let calls = [("load", "web", 60), ("web", "api", 60), ("api", "db", call_s)];
     let contacts = calls.into_iter().flat_map(|(host, peer, at_s)| {
-        let at_us = at_s * SECOND_US;
-        [ContactKind::Request, ContactKind::Response].map(|kind| Contact {
-            host: host.into(),
-            at_us,
-            kind,
-            peer: peer.into(),
-        })
+        let contact =
+            |kind| Contact { host: host.into(), at_us: at_s * SECOND_US, kind, peer: peer.into() };
+        [ContactKind::Request, ContactKind::Response].map(contact)
     });
     record.contacts = Some(contacts.collect());
+
     let lines = [
-        (1, "served 1"),
-        (5, "connection lost"),
+        (1, "elected a leader"),
+        (3, "served 1"),
+        (5, "2025-01-01 00:00:05.1 connection failed"),
         (6, "served 2"),
         (6, "  at main"),
-        (59, "connection lost"),
+        (7, "elected a leader"),
+        (59, "2025-01-01 00:00:59.1 connection failed"),
     ];
     record.log.lines.extend(lines.map(|(at_s, text)| Line::new(at_s * SECOND_US, "api", text)));
+
     let check = |name: &str| Invariant {
         name: name.into(),
         passed: Some(false),
-        blames: vec![1],
+        blames: vec![2],
         ..Invariant::default()
     };
     record.summary.invariants = vec![check("recovers"), check("no-server-error")];
@@ -52,36 +73,65 @@ fn record(call_s: u64) -> RunRecord {
 }
 
 #[test]
-fn service_that_does_not_recover_is_shown_once_with_its_response_log_and_connections() {
+fn failed_request_is_explained_once_with_what_changed() {
     let text = terminal(&record(4), Verbosity::Normal);
     let expected = "
-api does not reconnect to db
-    5.000 s  db killed
-    5.000 s  api | connection lost
-   10.000 s  db started
-   60.000 s  the client got 503 pool closed
-  api → db: last response at 4.000 s, last attempt at 4.000 s
+`GET /` fails: 503 pool closed
+    4.000 s  api got its last response from db, and last called it at 4.000 s
+    4.000 s  a request to web succeeded
+    5.000 s  db killed, ready again at 10.000 s
+    5.000 s  api | connection failed (2× until 59.000 s)
+   60.000 s  a request to web failed; 3 failed in a row from 6.000 s
 
 failed";
     assert!(text.contains(expected), "{text}");
-    assert_eq!(text.matches("does not").count(), 1, "{text}");
+    assert_eq!(text.matches("` fails").count(), 1, "{text}");
 }
 
 #[test]
-fn service_that_has_reconnected_is_identified_by_its_new_log_lines() {
+fn connection_that_resumed_is_not_a_change() {
     let text = terminal(&record(60), Verbosity::Normal);
-    assert!(text.contains("\napi does not recover\n") && !text.contains("api → db"), "{text}");
+    assert!(text.contains("api | connection failed") && !text.contains("last response"), "{text}");
 }
 
 #[test]
-fn caller_that_recovers_late_is_named() {
-    let mut record = record(70);
-    record.requests.push(RequestRecord::new(
-        "load".into(),
-        70 * SECOND_US,
-        0,
-        HttpResult::Status(200),
-    ));
+fn startup_line_is_a_change_unless_its_process_was_restarted() {
+    let mut record = record(60);
+    record.log.lines.retain(|line| !line.text.contains("failed"));
     let text = terminal(&record, Verbosity::Normal);
-    assert!(text.contains("\napi recovers long after db\n"), "{text}");
+    assert!(text.contains("7.000 s  api | elected") && !text.contains("served"), "{text}");
+
+    let restart = [ProcessAction::Restart.into(), Event::ContainerStarted];
+    record.events.splice(2..2, restart.map(|event| TimedEvent::new(6 * SECOND_US, "api", event)));
+    let text = terminal(&record, Verbosity::Normal);
+    assert!(!text.contains("elected"), "{text}");
+}
+
+#[test]
+fn pass_shows_the_failed_requests_of_each_phase_and_of_the_ending() {
+    let mut record = record(60);
+    (record.summary.verdict, record.summary.invariants) = (Verdict::Passed, Vec::new());
+    let text = terminal(&record, Verbosity::Normal);
+    let expected = "
+  outage         db killed; 2 of 3 requests failed (502: 1, 503: 1) from 6.000 s to 12.000 s, and so did later ones
+  (afterwards)   1 of 1 requests failed (503) at 60.000 s
+";
+    assert!(text.contains(expected), "{text}");
+
+    record.requests[3] = request(60, 200);
+    let text = terminal(&record, Verbosity::Normal);
+    assert!(text.contains("and the next 1 succeeded") && !text.contains("afterwards"), "{text}");
+}
+
+#[test]
+fn host_without_power_is_not_drawn_as_ready() {
+    let mut record = record(60);
+    record.changes.truncate(3);
+    record.events = vec![
+        TimedEvent { begins: Some(1), ..step(5, Fault::PowerOff) },
+        TimedEvent { ends: vec![1], ..step(10, Fault::PowerOn) },
+    ];
+    let page = written(|out| page::write(out, &record));
+    assert!(page.contains(r#"{"from":5000000,"to":10000000,"status":"no power","is":"down"}"#));
+    assert!(written(|out| perfetto::write(out, &record)).contains("no power"));
 }

@@ -56,7 +56,7 @@ fn every_report_format_shows_the_date_and_how_each_container_was_run() {
         for part in [
             "cache",
             "the real redis-server 7.0.15",
-            "it computes nothing",
+            "computes nothing",
             "2026-12-24 18:00 UTC",
             "0.1.0",
         ] {

@@ -145,7 +145,7 @@ fn long_lists_show_the_failed_checks_and_the_last_faults() {
     let text = one_screen(&record);
     assert!(text.lines().count() <= 20, "{text}");
     assert!(text.contains("a: f29") && !text.contains("a: f20"), "{text}");
-    let (_, checks) = text.split_once("\n\n").unwrap();
+    let checks = text.split("\n\n").nth(2).unwrap();
     let marks: Vec<_> = checks.lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(marks[..4], ["FAIL", "FAIL", "INCONCLUSIVE", "PASS"], "{text}");
 }
@@ -158,10 +158,10 @@ fn pass_row_covers_only_the_expectations_that_were_met() {
         Vec::from_iter(row.split_whitespace()).join(" ")
     };
     let mut record = record();
-    assert_eq!(pass_row(&record), "PASS 1 expectation max latency in \"one database is gone\"");
+    assert_eq!(pass_row(&record), "PASS max latency in \"one database is gone\" 3.000 s");
     let expectations = record.summary.phases.iter_mut().flat_map(|phase| &mut phase.expectations);
     expectations.for_each(|expectation| expectation.passed = Some(true));
-    assert_eq!(pass_row(&record), "PASS expectations 3 of 3 met");
+    assert!(pass_row(&record).starts_with("PASS 3 checks success in "));
 }
 
 #[test]

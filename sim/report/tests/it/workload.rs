@@ -61,7 +61,7 @@ fn passed_properties_share_one_line_unless_verbose() {
     let copy = |n| Invariant { name: format!("assertion {n}"), ..passed.clone() };
     record.summary.invariants = (0..30).map(copy).collect();
     let text = terminal(&record, Verbosity::Normal);
-    assert!(text.matches("PASS").count() == 1 && text.contains("30 properties"), "{text}");
+    assert!(text.matches("PASS").count() == 1 && text.contains("30 checks"), "{text}");
     assert_eq!(terminal(&record, Verbosity::Verbose).matches("PASS").count(), 30);
 }
 

@@ -8,7 +8,7 @@ const assert = require('node:assert/strict');
 const {pathToFileURL} = require('node:url');
 const {chromium} = require('playwright-core');
 
-const [pictures, passed, failed, many, compared, swept, workload, hostile, lost] = process.argv.slice(2);
+const [pictures, passed, failed, many, compared, swept, workload, hostile, lost, experiments] = process.argv.slice(2);
 const DESK = {width: 1280, height: 900};
 const PHONE = {width: 360, height: 740};
 
@@ -67,8 +67,7 @@ const tests = {
     const dialog = page.locator('dialog');
     const text = await viewerText(page);
     assert.match(text, new RegExp(`^Request ${slowest}\\s[^]*outcome\\s+200\\s+latency\\s+30\\d`));
-    assert.match(text, /Trace[^]*postgres-slave2/);
-    assert.ok(await dialog.locator('svg path, svg line').count() > 5, 'the trace is rendered');
+    assert.match(text, /squall why .* --trace-request/);
     await page.screenshot({path: `${pictures}/request.png`});
     await page.keyboard.press('Escape');
     assert.equal(await dialog.isVisible(), false);
@@ -123,7 +122,7 @@ const tests = {
     const count = async () => parseInt(await page.locator('.requests .count').innerText());
     await page.getByRole('button', {name: 'Search requests'}).click();
     await page.getByLabel('Served by').selectOption('backend2');
-    assert.equal(await count(), 1506);
+    assert.equal(await count(), await page.evaluate(() => runs[0].data.ok.filter((it) => request(runs[0], it).backend === 'backend2').length));
     await page.locator('#request-5').click();
     await heading(page, 'Request 5');
     assert.match(await page.locator('.detail dl').innerText(), /backend\s+backend2/);
@@ -174,7 +173,7 @@ const tests = {
   },
 
   async 'the labels of request traces do not overlap'(page) {
-    for (const file of [passed, failed]) {
+    for (const file of [lost, failed]) {
       await page.goto(pathToFileURL(file).href);
       const traces = await page.evaluate(() => [...document.querySelectorAll('template')].map((template) => {
         const svg = document.body.appendChild(template.content.querySelector('svg').cloneNode(true));
@@ -201,12 +200,40 @@ const tests = {
 
   async 'the first screen shows the finding, the fault and the lost writes'(page) {
     await page.goto(pathToFileURL(lost).href);
-    assert.match(await page.locator('.finding').innerText(), /^redis acknowledges a write before it stores it[^]*redis killed/);
+    assert.match(await page.locator('.finding').innerText(), /^redis stopped before a write appeared in any of its files[^]*redis killed/);
     const point = await whereIs(page, await page.evaluate(() => runs[0].data.anomaly), 0);
     assert.ok(await inkAt(page, point) > 0 && point.top + point.y < DESK.height, JSON.stringify(point));
     // The README's screenshot, cropped below the charts.
     const {y, height} = await page.locator('.charts').boundingBox();
     await page.screenshot({path: `${pictures}/picture.png`, fullPage: true, clip: {x: 0, y: 0, width: DESK.width, height: y + height + 16}});
+  },
+
+  async 'a default run begins with its experiments, and each links to its charts'(page) {
+    await page.goto(pathToFileURL(experiments).href);
+    const links = page.locator('#overview tbody a');
+    assert.ok((await links.first().boundingBox()).y < 300);
+    await page.screenshot({path: `${pictures}/experiments.png`, fullPage: true});
+
+    for (const [link, findings] of [[links.first(), 0], [links.last(), 1]]) {
+      const name = await link.innerText();
+      await link.click();
+      const header = page.locator('.experiment:visible');
+      assert.equal(await header.locator('h1').innerText(), name);
+      assert.equal(await page.locator('.finding:visible').count(), findings);
+
+      const [, to] = await page.evaluate(() => rendered.get(visibleRun().article).shown);
+      assert.ok(Math.abs(to - await header.getAttribute('data-to') / 1000) < 2, `${name}: ${to}`);
+      await page.screenshot({path: `${pictures}/experiment-${findings}.png`});
+      await header.getByText('All experiments').click();
+    }
+  },
+
+  async 'a notable request of a failed run has its trace'(page) {
+    await page.goto(pathToFileURL(failed).href);
+    const index = await page.locator('template[data-request]').last().getAttribute('data-request');
+    await page.goto(`${pathToFileURL(failed).href}#request=${index}`);
+    assert.match(await viewerText(page), /Trace[^]*nginx called/);
+    assert.ok(await page.locator('dialog').locator('svg path, svg line').count() > 5, 'the trace is rendered');
   },
 
   async 'the request rate chart has a tooltip'(page) {

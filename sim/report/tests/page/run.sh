@@ -79,6 +79,7 @@ services:
   redis: {image: "redis:7", x-squall: {use: installed}, command: redis-server}
 EOF
 (cd "$work/shop" && "$squall" run . --experiment 'kill redis' --html ../report/lost.html >/dev/null 2>&1) || [ $? -eq 1 ]
+(cd "$work/shop" && rm -rf squall && "$squall" run . --html ../report/experiments.html >/dev/null 2>&1) || [ $? -eq 1 ]
 
-NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload,hostile,lost}.html
+NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload,hostile,lost,experiments}.html
 [ "${1:-}" != --picture ] || cp "$reports/picture.png" docs/src/report.png

@@ -4,13 +4,41 @@ use std::collections::BTreeSet;
 
 use squall_check::verdict::Check;
 use squall_record::untrusted::one_line;
-use squall_record::{Invariant, RunRecord, THE_SYSTEM_STARTS};
+use squall_record::{Invariant, Origin, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
+use squall_scenario::file::client::FlowStep;
 use squall_scenario::mask_body_credentials;
 use squall_workload::examples::ResponseExamples;
 
 use crate::diagnosis;
 use crate::evidence::{Evidence, FailedRequest};
+
+/// Returns what reports show of a scenario: its description, and the request of each client.
+pub(super) fn origin(scenario: &Scenario) -> Origin {
+    let clients = scenario.clients.iter().filter_map(|client| {
+        let mut requests = Vec::from_iter(client.flow.iter().filter_map(|step| match step {
+            FlowStep::Request(request) => Some(request),
+            FlowStep::Think(_) => None,
+        }));
+        let is_described = requests.len() == 1 || scenario.is_generated();
+        if requests.iter().any(|it| it.operation.is_some()) {
+            requests.retain(|it| it.operation.is_some());
+        }
+
+        // The query may have a credential.
+        let requests = Vec::from_iter(requests.iter().map(|request| {
+            let path = request.url.value.path.split('?').next().unwrap_or_default();
+            format!("{} {path}", request.method)
+        }));
+        is_described.then(|| (client.name.value.as_str().into(), requests.join(", ")))
+    });
+
+    Origin {
+        description: scenario.description.clone(),
+        clients: clients.collect(),
+        ..Origin::default()
+    }
+}
 
 /// Adds the errors in the logs of unhealthy containers to a failed startup check.
 pub(super) fn explain_failed_startup(record: &mut RunRecord) {
@@ -44,6 +72,7 @@ pub(super) fn failure_without_faults(
     }
     let (index, last) = before.rfind(|(_, one)| !working_clients.contains(&one.client))?;
     let error = last.operation.as_ref().and_then(|operation| operation.error.clone());
+    let error = error.filter(|it| *it != last.outcome.to_string());
     let body = || bodies.for_requests([index]).into_values().flatten().next();
     let request = FailedRequest {
         name: "last request".to_owned(),
@@ -52,7 +81,8 @@ pub(super) fn failure_without_faults(
         period_us: last.sent_us..=last.ended_us(),
     };
     let period = if fault_us.is_some() { "before the first fault" } else { "without any fault" };
-    let note = format!("every request of {} failed {period}", last.client);
+    let client = record.origin.describe_client(&last.client);
+    let note = format!("every request of `{client}` failed {period}");
     let hosts = diagnosis::unhealthy_hosts(record, until_us);
     let note = diagnosis::with_log_errors(&note, record, &hosts, until_us);
     Some(format!("{note}\n{}", evidence.of_request(&request)))

@@ -26,6 +26,7 @@ impl Scenario {
         Rules {
             recovery: self.recovery.map(|it| it.with_detection_time(outline.detection_time)),
             exits: self.exits.iter().map(|(name, rule)| (name.value.clone(), *rule)).collect(),
+            jobs: outline.units.iter().filter(|it| it.is_job).map(|it| it.name.clone()).collect(),
             no_crash: self.default_properties.no_crash,
             no_oom_kill: self.default_properties.no_oom_kill,
             clients: clients.collect(),

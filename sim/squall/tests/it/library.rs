@@ -143,7 +143,7 @@ fn failure_report_shows_the_check_seed_faults_and_replay_command() {
             "hello, seed 4\n",
             "FAIL   success in \"main\"   expected 100%: ",
             "FAIL   no-failed-request",
-            "a request failed: timeout\n",
+            "`GET /` fails: timeout\n",
             "  faults:\n    test.fault(pause(\"api-1\").at(millis(2500)).lasting(secs(3)));\n    \
              test.fault(loss(12.5, between(\"load\", \"api\")).lasting(secs(1)));\n  report: ",
         ],
@@ -151,7 +151,7 @@ fn failure_report_shows_the_check_seed_faults_and_replay_command() {
     assert!(text.contains("replay: SQUALL_SEED=4 SQUALL_TRACE="), "{text}");
     let replay = " cargo test -p squall -- --exact library::failure_report_shows_the_check_seed_faults_and_replay_command";
     assert!(text.ends_with(replay), "{text}");
-    assert!(text.lines().count() <= 20, "{text}");
+    assert!(text.lines().count() <= 21, "20 lines and one phase: {text}");
     assert!(!text.contains('\u{1b}'), "no colours in a panic's text");
 }
 

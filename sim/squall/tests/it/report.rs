@@ -36,7 +36,7 @@ fn report_shows_example_responses_by_status() {
         &fails(&test),
         &[
             "responses",
-            "got 422 the shop is closed\n",
+            "fails: 422 the shop is closed\n",
             "done: 3 responses 422 (the shop is closed)",
         ],
     );

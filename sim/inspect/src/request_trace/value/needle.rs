@@ -12,6 +12,8 @@ const UNIQUE_DIGITS: usize = 7;
 /// A non-empty text that matches only as a whole token: `order1` does not occur in `order12`.
 pub(super) struct Needle {
     text: String,
+    /// The binary forms of an integer.
+    encodings: Vec<Vec<u8>>,
     /// Whether it is a number that is so short that lengths and counters can equal it.
     pub(super) is_number: bool,
 }
@@ -32,22 +34,33 @@ impl Needle {
 
     pub(super) fn from_text(text: String) -> Self {
         let is_short = text.len() < UNIQUE_DIGITS;
-        Self { is_number: is_short && text.bytes().all(|byte| byte.is_ascii_digit()), text }
+        let is_number = is_short && text.bytes().all(|byte| byte.is_ascii_digit());
+        let encodings = text.parse().map(|it| encodings(it, is_short)).unwrap_or_default();
+        Self { text, encodings, is_number }
     }
 
+    /// Returns the length of the longest form.
     pub(super) fn len_bytes(&self) -> usize {
-        self.text.len()
+        self.encodings.iter().map(Vec::len).fold(self.text.len(), usize::max)
     }
 
     /// Returns the end of the first match that ends after the offset `scanned`.
     pub(super) fn find(&self, data: &[u8], scanned: usize) -> Option<usize> {
         let bytes = self.text.as_bytes();
-        memmem::find_iter(data, bytes).find_map(|start| {
+        let tokens = memmem::find_iter(data, bytes).filter_map(|start| {
             let end = start + bytes.len();
             let is_token =
                 !self.joins(bytes[0], data[..start].last()) && !self.is_continued_by(data.get(end));
-            (is_token && end > scanned).then_some(end)
-        })
+            is_token.then_some(end)
+        });
+        let encodings = self.encodings.iter();
+        let binary = encodings.flat_map(|it| memmem::find_iter(data, it).map(|at| at + it.len()));
+        tokens.chain(binary).find(|end| *end > scanned)
+    }
+
+    /// Returns true if the bytes that follow `data` can make a match at its end part of a longer token.
+    pub(super) fn may_continue(&self, data: &[u8]) -> bool {
+        data.ends_with(self.text.as_bytes())
     }
 
     /// Returns true if a match that is followed by this byte is only the start of a longer token.
@@ -62,6 +75,19 @@ impl Needle {
                 || (byte.is_ascii_alphabetic() && (edge.is_ascii_alphabetic() || self.is_number))
         })
     }
+}
+
+/// Returns the 32-bit and 64-bit forms of an integer. A short one equals many lengths, so it needs the length
+/// prefix of a PostgreSQL parameter or column.
+fn encodings(number: i64, is_short: bool) -> Vec<Vec<u8>> {
+    let narrow = i32::try_from(number).ok().map(|it| it.to_be_bytes().to_vec());
+    let big_endian = narrow.into_iter().chain([number.to_be_bytes().to_vec()]);
+
+    let forms = big_endian.flat_map(|bytes| match is_short {
+        true => vec![[&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()],
+        false => vec![Vec::from_iter(bytes.iter().rev().copied()), bytes],
+    });
+    forms.collect()
 }
 
 /// Returns a string without quotes, or any other value as JSON.

@@ -1,6 +1,7 @@
-//! Selects the writes to which an anomalous write is compared.
+//! Selects the operations to which an anomalous write is compared.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use squall_record::{Anomaly, AnomalyKind, Event, Operation, Outcome, RunRecord};
 
@@ -9,25 +10,24 @@ use super::needle::plain;
 /// Maximum number of concurrent writes that are traced.
 const CONCURRENT_MAX: usize = 6;
 
-/// Writes are indices into the record's `requests`.
-pub(super) struct RelatedWrites {
-    /// A similar write without the anomaly: the next one, or else the previous one. Its trail shows
-    /// which hops are visible, and where a value normally goes.
-    pub(super) control: Option<usize>,
+/// Operations are indices into the record's `requests`.
+pub(super) struct RelatedOperations {
+    pub(super) kind: AnomalyKind,
+    pub(super) write: usize,
+    /// The previous and the next write without the anomaly.
+    pub(super) earlier: Option<usize>,
+    later: Option<usize>,
     /// The acknowledged writes that overlap the anomalous one.
     pub(super) concurrent: Vec<usize>,
-    /// Whether the system has stopped processing writes: all later ones have the anomaly too, including
-    /// some that follow the last fault.
-    pub(super) has_stopped: bool,
+    /// The first read that has a later value, after the last one that has this value. Otherwise the last read.
+    pub(super) wrong_read: Option<usize>,
+    /// The last read, if a client sent it. A program that reports a read may have the store itself.
+    pub(super) last_read: Option<usize>,
 }
 
-impl RelatedWrites {
-    pub(super) fn new(
-        record: &RunRecord,
-        anomaly: &Anomaly,
-        index: usize,
-        write: &Operation,
-    ) -> Self {
+impl RelatedOperations {
+    pub(super) fn new(record: &RunRecord, anomaly: &Anomaly, index: usize) -> Option<Self> {
+        let write = record.requests.get(index)?.operation.as_deref()?;
         let all = record.requests.iter().enumerate();
         let all = all.filter_map(|(index, request)| Some((index, request.operation.as_deref()?)));
         let (mut writes, reads): (Vec<_>, Vec<_>) = all
@@ -35,37 +35,75 @@ impl RelatedWrites {
                 *other != index && one.outcome == Outcome::Ok && one.key == write.key
             })
             .partition(|(_, one)| one.f == write.f);
-        let concurrent = writes.iter().filter(|(_, one)| {
-            Some(one.invoke_index) < write.complete_index
-                && Some(write.invoke_index) < one.complete_index
-        });
+
+        let is_later = |one: &Operation| Some(one.invoke_index) > write.complete_index;
+        let is_earlier = |one: &Operation| one.complete_index < Some(write.invoke_index);
+        let concurrent = writes.iter().filter(|(_, one)| !is_later(one) && !is_earlier(one));
         let concurrent = concurrent.map(|(index, _)| *index).take(CONCURRENT_MAX).collect();
+
+        let value = plain(write.argument());
+        let later = writes.iter().filter(|(_, one)| is_later(one));
+        let later = BTreeSet::from_iter(later.map(|(_, one)| plain(one.argument())));
+        let lacking = reads.rsplit(|(_, read)| values(read).any(|it| it == value)).next()?;
+        let mut lacking = lacking.iter().filter(|(_, read)| is_later(read));
+        let first = lacking.clone().find(|(_, read)| values(read).any(|it| later.contains(&it)));
+        let last_read = lacking
+            .next_back()
+            .map(|(index, _)| *index)
+            .filter(|_| anomaly.kind == AnomalyKind::Lost);
+
+        writes.retain(|(other, _)| !anomaly.writes.contains(other));
         if anomaly.kind == AnomalyKind::Unfinished {
             // The checker has ignored later writes, and those of other clients.
             let end = record.events.iter().find(|it| it.event == Event::ScenarioEnded);
             writes.retain(|(other, one)| {
-                let is_checked =
-                    end.is_none_or(|end| record.requests[*other].ended_us() <= end.at_us);
-                is_checked && one.source == write.source && !anomaly.writes.contains(other)
+                end.is_none_or(|end| record.requests[*other].ended_us() <= end.at_us)
+                    && one.source == write.source
             });
         } else {
-            let lists =
-                reads.iter().filter_map(|(_, it)| Some((&it.source, it.output.as_array()?)));
-            let last_lists = BTreeMap::from_iter(lists).into_values().flatten();
-            let singles =
-                reads.iter().map(|(_, read)| &read.output).filter(|output| !output.is_array());
-            let read = BTreeSet::from_iter(last_lists.chain(singles).map(plain));
+            let (lists, singles): (Vec<_>, Vec<_>) =
+                reads.iter().map(|(_, read)| *read).partition(|read| read.output.is_array());
+            let last_lists = BTreeMap::from_iter(lists.into_iter().map(|it| (&it.source, it)));
+            let read =
+                BTreeSet::from_iter(last_lists.into_values().chain(singles).flat_map(values));
             writes.retain(|(_, one)| read.contains(&plain(one.argument())));
         }
-        let (later, earlier): (Vec<_>, Vec<_>) =
-            writes.into_iter().partition(|(_, one)| Some(one.invoke_index) > write.complete_index);
-        let last_step_us =
-            record.events.iter().rfind(|it| it.event.is_fault_or_heal()).map(|it| it.at_us);
-        let last_write_us = anomaly.writes.last().map(|index| record.requests[*index].sent_us);
-        Self {
-            control: later.first().or(earlier.last()).map(|(index, _)| *index),
+
+        Some(Self {
+            kind: anomaly.kind,
+            write: index,
+            earlier: writes.iter().rfind(|(_, one)| is_earlier(one)).map(|(index, _)| *index),
+            later: writes.iter().find(|(_, one)| is_later(one)).map(|(index, _)| *index),
             concurrent,
-            has_stopped: later.is_empty() && anomaly.count > 1 && last_write_us > last_step_us,
-        }
+            wrong_read: last_read.map(|last| first.map_or(last, |(index, _)| *index)),
+            last_read: last_read.filter(|index| !record.requests[*index].is_reported()),
+        })
     }
+
+    /// Returns a write without the anomaly. Its trail shows which hops are visible, and where a value
+    /// normally goes.
+    pub(super) fn control(&self) -> Option<usize> {
+        self.later.or(self.earlier)
+    }
+
+    pub(super) fn writes(&self) -> impl Iterator<Item = usize> {
+        let others = self.earlier.into_iter().chain(self.later).chain(self.concurrent.clone());
+        others.chain([self.write])
+    }
+
+    /// Returns the period from the last correct write to the wrong read, or else to the end of the run.
+    pub(super) fn period_us(&self, record: &RunRecord) -> Range<u64> {
+        let end = self.wrong_read.map(|index| record.requests[index].ended_us());
+        let sent_us = record.requests[self.earlier.unwrap_or(self.write)].sent_us;
+        sent_us..end.or(record.ended_us).unwrap_or(u64::MAX)
+    }
+}
+
+/// Returns the values that a read has returned.
+fn values(read: &Operation) -> impl Iterator<Item = String> {
+    read.output
+        .as_array()
+        .map_or(std::slice::from_ref(&read.output), Vec::as_slice)
+        .iter()
+        .map(plain)
 }

@@ -176,7 +176,7 @@ impl MessageScan {
         if let Some(end) = needle.find(&self.tail, scanned) {
             let (previous_us, follows_match) = (self.previous_us, self.follows_match);
             let message = SocketMessage { previous_us, follows_match, ..message.clone() };
-            self.has_match = end < self.tail.len();
+            self.has_match = end < self.tail.len() || !needle.may_continue(&self.tail);
             if self.has_match { found.push(message) } else { self.pending = Some(message) }
         }
         self.tail.drain(..self.tail.len().saturating_sub(needle.len_bytes()));
@@ -216,6 +216,11 @@ mod tests {
             ("order1", "%22order1%22 order1", 1),
             ("17", "a17 170 117 17f", 0),
             ("17", "id=17&", 1),
+            ("17", "B\0\0\0\x11", 0),
+            ("17", "\0\0\0\x08\0\0\0\0\0\0\0\x117", 1),
+            ("6967297", "\0\x6a\x50\x02", 0),
+            ("6967297", "\0\x6a\x50\x01", 1),
+            ("6967297", "\x01\x50\x6a\0\0\0\0\0", 1),
         ] {
             for split in 1..text.len() {
                 let (start, end) = text.split_at(split);

@@ -8,7 +8,7 @@ use super::search::{FileWrite, Occurrences, SocketMessage};
 
 /// The reason why a value cannot be traced if its bytes may be part of other data.
 pub(super) const NOT_UNIQUE: &str =
-    "its bytes can also occur in other data; write unique strings such as `order17`";
+    "their bytes can also occur in other data; write unique strings such as `order17`";
 
 pub(super) struct Trail {
     /// In send order. Empty only if `files` is not. Responses that only echo their request are omitted.
@@ -60,7 +60,7 @@ impl Trail {
         }
         if hops.is_empty() && found.files.is_empty() {
             return Err(
-                "it is not visible in TCP traffic or files, which may use TLS, compression or a binary encoding",
+                "they are not visible in TCP traffic or files, which may use TLS, compression or an encoding",
             );
         }
         Ok(Self { hops, files: found.files.clone(), is_number: found.needle.is_number })

@@ -157,7 +157,7 @@ invariants: [every-request-answered]
     assert_eq!(
         record.summary.notes,
         [
-            "every request of lost failed before the first fault\nlast request: refused",
+            "every request of `GET /` failed before the first fault\nlast request: refused",
             "notes-two-1: nothing listens on port 81, but clients connected to it 277 times; it listens on 80"
         ]
     );

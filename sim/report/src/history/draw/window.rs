@@ -30,8 +30,7 @@ impl DiagramWindow {
         let mut invariants = record.summary.invariants.iter();
         let failed = invariants.find(|one| one.passed == Some(false) && !one.blames.is_empty());
         let Some(failed) = failed else {
-            let title =
-                "no invariant violation lists a request; showing the first requests".to_owned();
+            let title = "no failed check lists a request; showing the first requests".to_owned();
             return Self::centered_on(record, clients, 0, title);
         };
         let blamed = failed.blames.iter();

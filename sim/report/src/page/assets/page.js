@@ -2,7 +2,7 @@
 // untrusted, so they are inserted as text nodes, never as markup.
 //
 // The URL fragment holds the current view so that it can be shared: `#t=27&log=db`,
-// `#request=812`, or `#run-2&t=27` on a page with several runs.
+// `#request=812`, or `#run-2&t=27` and `#run-2&experiment=1` on a page with several runs.
 'use strict';
 
 const root = document.documentElement;
@@ -417,6 +417,7 @@ const rendered = new Map();
 
 const address = (run, more) => '#' + [
   ...overview ? [run.article.id] : [],
+  ...run.experiment ? [`experiment=${run.experiment}`] : [],
   ...Object.entries(more).map(([what, value]) => `${what}=${encodeURIComponent(value).replaceAll('%3A', ':')}`),
 ].join('&');
 
@@ -427,6 +428,16 @@ function goTo(run, more, {replace = false} = {}) {
 
 const visibleRun = () => runs.find(({article}) => !article.hidden);
 
+// Shows the header of one of a run's experiments, and zooms to its period.
+function showExperiment(run, index) {
+  const headers = run.article.querySelectorAll('.experiment');
+  if (!headers[index] || index === run.experiment) return;
+  run.experiment = index;
+  headers.forEach((header) => { header.hidden = header !== headers[index]; });
+  const {from, to} = headers[index].dataset;
+  rendered.get(run.article).zoom(ms(from) - 1000, ms(to));
+}
+
 // Shows the run, time, container log or request that the URL fragment selects.
 async function show() {
   const {hash} = location;
@@ -436,6 +447,7 @@ async function show() {
   for (const one of [overview, ...runs.map(({article}) => article)]) if (one) one.hidden = one !== page;
   const box = page.querySelector('.charts');
   if (box && !rendered.has(page)) rendered.set(page, new Charts(box, run ? [run] : runs));
+  if (run) showExperiment(run, params.get('experiment') ?? run.experiment ?? '0');
   const at = parseFloat(params.get('t'));
   const time = Number.isFinite(at) ? 1000 * at : null;
   if (run) rendered.get(page).lookAt(time);
