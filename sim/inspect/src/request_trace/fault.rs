@@ -165,6 +165,6 @@ fn is_between(timed: &TimedEvent, one: &Name, other: &Name) -> bool {
 }
 
 /// Formats a time as in the run report.
-pub(super) fn format_time(us: u64) -> String {
+fn format_time(us: u64) -> String {
     format!("{}.{:03} s", us / 1_000_000, us / 1000 % 1000)
 }

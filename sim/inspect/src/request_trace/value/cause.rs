@@ -71,21 +71,37 @@ impl<'a> TracedValue<'a> {
 
     /// Finds the first service that sent the value more often than it sent the control.
     fn explain_duplicate(&self, others: &Comparison<'_>, result: &mut ValueTrace) {
-        // Without a control, two receivers may be normal.
-        let by_receiver = others.control.is_none();
-        let normal = others.control.as_ref().map(|it| it.sends(by_receiver)).unwrap_or_default();
-        let repeats = self.sends(by_receiver).into_iter().filter_map(|(key, all)| {
-            Some((all[0], *all.get(normal.get(&key).map_or(1, Vec::len))?))
-        });
-        let Some((first, again)) = repeats.min_by_key(|(_, again)| again.sent_us) else {
+        let first_repeat = |by_receiver| {
+            let normal =
+                others.control.as_ref().map(|it| it.sends(by_receiver)).unwrap_or_default();
+            let repeats = self.sends(by_receiver).into_iter().filter_map(|(key, all)| {
+                Some((all[0], *all.get(normal.get(&key).map_or(1, Vec::len))?))
+            });
+            repeats.min_by_key(|(_, again)| again.sent_us)
+        };
+        // A proxy may repeat a write to another service. Without a control, two receivers may be normal.
+        let repeats =
+            [first_repeat(true), others.control.as_ref().and_then(|_| first_repeat(false))];
+        let is_from_same =
+            |one: &Hop, other: &Hop| self.service(&one.from) == self.service(&other.from);
+        let repeat = match repeats {
+            [Some(same), Some(any)]
+                if !is_from_same(same.1, any.1) && any.1.sent_us < same.1.sent_us =>
+            {
+                Some(any)
+            }
+            [same, any] => same.or(any),
+        };
+        let Some((first, again)) = repeat else {
             result.notes.push("no visible message repeated the value".to_owned());
             return;
         };
 
         let (from, to) = self.services(again);
-        result.cause = match again.is_request {
-            true => ValueCause::Resent { from, to },
-            false => ValueCause::Redelivered { from, to },
+        result.cause = if again.is_request {
+            ValueCause::Resent { from, to }
+        } else {
+            ValueCause::Redelivered { from, to }
         };
         result.at_us = again.sent_us;
         result.period_us = first.sent_us..again.sent_us;
@@ -118,7 +134,9 @@ impl<'a> TracedValue<'a> {
             }
             (Some(hop), _) => (&hop.to, hop.arrived_us.unwrap_or(hop.sent_us)),
             (None, Some(file)) => (&file.host, file.at_us),
-            (None, None) => return,
+            (None, None) => {
+                return result.notes.push("no host read a message with the value".to_owned());
+            }
         };
         let file = self.trail.files.iter().find(|it| it.host == *host);
         result.evidence.extend(
@@ -135,8 +153,9 @@ impl<'a> TracedValue<'a> {
             is_forwarded && from == service && !taken.contains(&(from, to))
         });
 
+        let has_sent = taken.iter().any(|(from, _)| *from == service);
         result.cause = match (next, last) {
-            (Some(next), _) if next.is_request && next.arrived_us.is_some() => {
+            (Some(next), _) if next.is_request && next.arrived_us.is_some() && !has_sent => {
                 let normal = others
                     .control
                     .iter()
@@ -248,7 +267,9 @@ impl<'a> TracedValue<'a> {
             .iter()
             .flat_map(|other| other.trail.transfers().map(move |hop| (other, hop)));
         let later = hops.filter(|(_, hop)| {
-            hop.sent_us > own.sent_us && earlier.contains(&(&hop.from, hop.sent_us))
+            hop.to == *host
+                && hop.sent_us > own.sent_us
+                && earlier.contains(&(&hop.from, hop.sent_us))
         });
         later.min_by_key(|(_, hop)| hop.sent_us)
     }
@@ -303,9 +324,10 @@ impl<'a> TracedValue<'a> {
 
     fn service(&self, host: &Name) -> Name {
         let FaultEffects { pods, record, .. } = self.effects;
-        match record.origin.clients.contains_key(host) {
-            true => "the client".into(),
-            false => pods.service(host.as_str()).into(),
+        if record.origin.clients.contains_key(host) {
+            "the client".into()
+        } else {
+            pods.service(host.as_str()).into()
         }
     }
 

@@ -83,9 +83,12 @@ fn encodings(number: i64, is_short: bool) -> Vec<Vec<u8>> {
     let narrow = i32::try_from(number).ok().map(|it| it.to_be_bytes().to_vec());
     let big_endian = narrow.into_iter().chain([number.to_be_bytes().to_vec()]);
 
-    let forms = big_endian.flat_map(|bytes| match is_short {
-        true => vec![[&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()],
-        false => vec![Vec::from_iter(bytes.iter().rev().copied()), bytes],
+    let forms = big_endian.flat_map(|bytes| {
+        if is_short {
+            vec![[&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()]
+        } else {
+            vec![Vec::from_iter(bytes.iter().rev().copied()), bytes]
+        }
     });
     forms.collect()
 }

@@ -37,7 +37,9 @@ fn trace(effects: &FaultEffects<'_>, index: usize, tree: &[TracedExchange]) -> O
 
     let repeated = writes.windows(2).position(|pair| {
         let [(call, first), (again, next)] = pair else { return false };
-        !call.has_responded() && (&call.to, &first.text) == (&again.to, &next.text)
+        !call.has_responded()
+            && again.started_us > call.started_us
+            && (&call.from, &call.to, &first.text) == (&again.from, &again.to, &next.text)
     });
     let failed = writes.iter().rposition(|(call, _)| !request.is_ok() && call.is_success());
     let position = repeated.or(failed)?;
