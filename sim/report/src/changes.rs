@@ -205,8 +205,8 @@ impl<'a> Changes<'a> {
     fn log(&self) -> Vec<Change> {
         let FaultEffects { record, pods, processes, .. } = &self.effects;
         let first_fault = record.events.iter().find(|it| it.event.is_fault_or_heal());
-        let baseline_us =
-            first_fault.map_or(self.period_us.start, |it| it.at_us).min(self.period_us.end);
+        let first_fault = first_fault.filter(|it| it.at_us <= self.period_us.end);
+        let baseline_us = first_fault.map_or(self.period_us.start, |it| it.at_us);
         let steady_us = record.summary.phases.first().map_or(0, |it| it.from_ms * 1000);
         let quoted = self.unplanned_exits().filter_map(|life| self.exit_line(life));
         let quoted = BTreeSet::from_iter(quoted.map(|line| (line.at_us, &line.text)));

@@ -49,9 +49,10 @@ pub(crate) fn output(property: &Property, lines_max: usize) -> Vec<String> {
 pub(crate) fn operations(record: &RunRecord, check: &Invariant, lines_max: usize) -> Vec<String> {
     let operations = involved(record, check);
     let shown = operations.iter().take(lines_max).map(|(index, one)| {
-        let source = match one.is_reported() {
-            true => operation::process(one),
-            false => record.origin.describe_client(&one.client).to_owned(),
+        let source = if one.is_reported() {
+            operation::process(one)
+        } else {
+            record.origin.describe_client(&one.client).to_owned()
         };
         (name(check, *index), source, *one)
     });

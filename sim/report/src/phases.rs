@@ -81,7 +81,8 @@ fn describe_failures(record: &RunRecord, requests: &[&RequestRecord]) -> Option<
     };
 
     let last_us = failed.last()?.sent_us;
-    let next_fault = record.events.iter().find(|it| it.is_fault() && it.at_us > last_us);
+    let ended_us = failed.last()?.ended_us();
+    let next_fault = record.events.iter().find(|it| it.is_fault() && it.at_us > ended_us);
     let later = record.requests.iter().filter(|it| it.sent_us > last_us);
     let later = Vec::from_iter(
         later.take_while(|it| next_fault.is_none_or(|fault| it.ended_us() < fault.at_us)),
