@@ -130,7 +130,7 @@ impl Journal {
     /// Appends to the log. A proxy's line about a server going up or down is also recorded as an
     /// event.
     fn append_line(&self, at: Duration, host: &str, text: &str) {
-        if squall_container::images::haproxy::server_state_change(text).is_some() {
+        if squall_container::images::haproxy::is_server_state_change(text) {
             self.record_event(at, host, Event::ServerChanged(text.to_owned()));
         }
         self.push_line(at, host, text, false);

@@ -1,30 +1,12 @@
 //! HAProxy's log format, which the emulator and the real program share.
 
-/// A change of server state that HAProxy logged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ServerStateChange {
-    /// `Server pg/slave2 is UP, reason: …`
-    Up,
-    /// `Server pg/slave2 is DOWN, reason: …`
-    Down,
-    /// `backend pg has no server available!`
-    NoneAvailable,
-}
-
-/// Parses a line that reports a change of server state. HAProxy logs each change twice; the stderr
-/// copy starts with a bracket and is ignored.
-pub fn server_state_change(line: &str) -> Option<ServerStateChange> {
-    if line.starts_with('[') {
-        return None;
-    }
+/// Returns whether a line reports a change of server state. HAProxy logs each change twice; the
+/// stderr copy starts with a bracket and is ignored.
+pub fn is_server_state_change(line: &str) -> bool {
     let is_server = |state: &str| line.contains("Server ") && line.contains(state);
-    if is_server(" is UP") {
-        Some(ServerStateChange::Up)
-    } else if is_server(" is DOWN") {
-        Some(ServerStateChange::Down)
-    } else {
-        line.contains(" has no server available!").then_some(ServerStateChange::NoneAvailable)
-    }
+    let is_change =
+        is_server(" is UP") || is_server(" is DOWN") || line.contains(" has no server available!");
+    is_change && !line.starts_with('[')
 }
 
 /// Parses a connection's duration from the text after the server name, as in ` 1/0/4 1021 --`. It
@@ -43,14 +25,14 @@ mod tests {
 
     #[test]
     fn server_up_and_down_log_lines_are_parsed_but_their_stderr_duplicates_are_not() {
-        for (line, change) in [
-            ("Server pg/a is UP, reason: Layer4 check passed", Some(ServerStateChange::Up)),
-            ("Backup Server pg/a is DOWN, reason: Layer4 timeout", Some(ServerStateChange::Down)),
-            ("backend pg has no server available!", Some(ServerStateChange::NoneAvailable)),
-            ("[WARNING]  (8) : Server pg/a is DOWN, reason: Layer4 timeout", None),
-            ("the link is UP", None),
+        for (line, is_change) in [
+            ("Server pg/a is UP, reason: Layer4 check passed", true),
+            ("Backup Server pg/a is DOWN, reason: Layer4 timeout", true),
+            ("backend pg has no server available!", true),
+            ("[WARNING]  (8) : Server pg/a is DOWN, reason: Layer4 timeout", false),
+            ("the link is UP", false),
         ] {
-            assert_eq!(server_state_change(line), change, "{line}");
+            assert_eq!(is_server_state_change(line), is_change, "{line}");
         }
     }
 }
