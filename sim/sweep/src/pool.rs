@@ -88,6 +88,9 @@ pub struct Pool<'a, J, T> {
     shown: Instant,
 }
 
+/// An ended job with its number in the order of starts.
+type Numbered<J, T> = (u128, Ended<J, T>);
+
 impl<'a, J: Clone, T> Pool<'a, J, T> {
     pub fn new(executor: &'a Executor, backend: impl Backend<J, T> + 'a) -> Self {
         Self {
@@ -197,7 +200,7 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
     fn step(
         &mut self,
         jobs: &mut Peekable<impl Iterator<Item = J>>,
-    ) -> Result<Option<(u128, Ended<J, T>)>, Stop> {
+    ) -> Result<Option<Numbered<J, T>>, Stop> {
         if self.deadline.is_some_and(|end| Instant::now() >= end) {
             return Err(Stop::Time);
         }

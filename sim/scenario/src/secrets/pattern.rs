@@ -110,9 +110,10 @@ impl SecretPattern {
                 let is_cut = after.starts_with(['…', '\u{fffd}']);
                 let is_word = part.bytes().all(|it| it.is_ascii_alphabetic())
                     || part.bytes().all(|it| it.is_ascii_digit());
-                let is_part = match is_short_word(part) {
-                    true => starts_word(&text[..start]) && (is_cut || may_be_cut && !is_word),
-                    false => is_cut || may_be_cut,
+                let is_part = if is_short_word(part) {
+                    starts_word(&text[..start]) && (is_cut || may_be_cut && !is_word)
+                } else {
+                    is_cut || may_be_cut
                 };
                 is_part && !is_trivial(part, public)
             })
