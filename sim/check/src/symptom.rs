@@ -1,15 +1,13 @@
 //! Selects the error message from the output of a program that failed. It identifies the failure,
 //! and has no effect on a verdict.
 
+use squall_record::log::LAST_LINES_WINDOW_US;
 use squall_record::{Name, RunRecord};
 
 const MESSAGE_BYTES_MAX: usize = 500;
 
 /// Number of log lines that are reported with a violation.
 const EXCERPT_LINES: usize = 10;
-
-/// The last output of a process omits lines that are older than this, because they need not concern its exit.
-pub const LAST_LINES_WINDOW_US: u64 = 1_000_000;
 
 const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "exception"];
 

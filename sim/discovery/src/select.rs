@@ -70,15 +70,10 @@ pub(crate) fn select(
     datastores.retain(|name, files| !files.is_empty() || !forwards(name));
     let (note, of_read) = unresponsive_note(entries, &results.paths, evidence).unzip();
     let of_write = results.write_failure.iter().map(|request| evidence.of_request(request));
+    let startup_ms: u64 = evidence.record.summary.startups.values().map(|it| it.assumed_ms).sum();
+
     Discovery {
-        has_expensive_start: evidence
-            .record
-            .summary
-            .startups
-            .values()
-            .map(|it| it.assumed_ms)
-            .sum::<u64>()
-            >= EXPENSIVE_START_MS,
+        has_expensive_start: startup_ms >= EXPENSIVE_START_MS,
         requests: requests.collect(),
         calls,
         datastores,

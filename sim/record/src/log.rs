@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
 
+/// The last output of a process omits lines that are older than this, because they need not concern its exit.
+pub const LAST_LINES_WINDOW_US: u64 = 1_000_000;
+
 const ERROR_WORDS: [&str; 13] = [
     "error",
     "exception",

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use squall_record::log::{is_error, is_noise, without_timestamp};
+use squall_record::log::{LAST_LINES_WINDOW_US, is_error, is_noise, without_timestamp};
 use squall_record::signature::pattern;
 use squall_record::untrusted::one_line;
 use squall_record::{
@@ -13,9 +13,6 @@ use squall_record::{
 };
 
 use crate::time::clock;
-
-/// The output within this time before an exit belongs to it.
-const EXIT_OUTPUT_US: u64 = 1_000_000;
 
 /// The space that wrapping a line at a word can cost.
 const WRAP_CHARS: usize = 20;
@@ -64,8 +61,9 @@ impl<'a> Changes<'a> {
         let mut changes = Self { effects, period_us: from_us..to_us, focus_us };
         let fault_us = changes.effects.faults.first().map(|it| it.from_us);
         let exits_us = changes.unplanned_exits().map(ProcessLife::ended_us);
-        let exits_us =
-            exits_us.filter(|us| changes.contains(*us)).map(|us| us.saturating_sub(EXIT_OUTPUT_US));
+        let exits_us = exits_us
+            .filter(|us| changes.contains(*us))
+            .map(|us| us.saturating_sub(LAST_LINES_WINDOW_US));
         let known_us = Some(from_us).filter(|_| period_us.start > 0);
         changes.period_us.start = exits_us.chain(fault_us).chain(known_us).min().unwrap_or(to_us);
         changes
@@ -81,7 +79,7 @@ impl<'a> Changes<'a> {
     }
 
     /// Returns at most `lines_max` changes of `chars_max` characters, with their times. The faults get a third
-    /// of the lines, and the services take turns for the rest.
+    /// of the lines, and the rest are distributed evenly among the services.
     pub(crate) fn select(&self, lines_max: usize, chars_max: usize) -> Vec<(u64, String)> {
         let mut faults = self.faults();
         let mut seen = BTreeSet::new();
@@ -262,7 +260,7 @@ impl<'a> Changes<'a> {
     /// Returns the last error that a process logged just before it terminated itself.
     fn exit_line(&self, life: &ProcessLife<'_>) -> Option<&'a Line> {
         let exit = life.exit.filter(|it| (1..128).contains(&it.status))?;
-        let from_us = exit.at_us.saturating_sub(EXIT_OUTPUT_US).max(life.started_us);
+        let from_us = exit.at_us.saturating_sub(LAST_LINES_WINDOW_US).max(life.started_us);
 
         let lines = &self.effects.record.log.lines;
         let earlier = lines[..lines.partition_point(|it| it.at_us <= exit.at_us)].iter().rev();

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
-use squall_check::symptom::LAST_LINES_WINDOW_US;
 use squall_host::Mutex;
 use squall_record::dump::StackDump;
+use squall_record::log::LAST_LINES_WINDOW_US;
 use squall_record::{
     Event, Line, Log, Name, Pod, RejectedSyscall, RunRecord, Startup, State, StateChange,
     TargetActivity, TimedEvent, micros,

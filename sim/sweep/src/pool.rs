@@ -233,7 +233,7 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
     }
 
     /// Returns the jobs that have been running for longer than `limit`, as if they had timed out.
-    fn hung(&self, limit: Duration) -> impl Iterator<Item = (u128, Ended<J, T>)> {
+    fn hung(&self, limit: Duration) -> impl Iterator<Item = Numbered<J, T>> {
         let late = self.running.iter().filter(move |(_, (_, start))| start.elapsed() > limit);
         late.map(|(number, (job, start))| {
             let elapsed = Duration::from_secs(start.elapsed().as_secs());

@@ -65,65 +65,60 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
         [one] => one.clone(),
         ref several => format!("{} scenarios", several.len()),
     };
-    with_overview(
-        out,
-        &format!("{name}: {passed} of {all} runs passed"),
-        runs,
-        sections::head,
-        |out| {
-            let (class, verdict) = match (summary.verdict(), all - passed - no_effect) {
-                (SweepVerdict::Passed, _) if passed == all => {
-                    ("passed", format!("✓ all {all} runs passed"))
-                }
-                (SweepVerdict::Passed, _) => ("passed", format!("✓ {passed} of {all} runs passed")),
-                (SweepVerdict::Inconclusive, _) => match summary.counts.inconclusive {
-                    0 => ("inconclusive", "? inconclusive".to_owned()),
-                    count => ("inconclusive", format!("? {count} of {all} runs were inconclusive")),
-                },
-                (SweepVerdict::Error, _) => ("failed", "✗ simulator error".to_owned()),
-                (_, others) => ("failed", format!("✗ {others} of {all} runs did not pass")),
-            };
-            let allowed = (failed > 0 && !summary.has_failed())
-                .then(|| format!("{} failed, as `allow_failure` allows", run_count(failed)));
-            let no_effect = (no_effect > 0)
-                .then(|| format!("faults had no effect in {}", run_count(no_effect)));
-            let detail = inconclusive.clone().or(allowed).or(no_effect).unwrap_or_default()
-                + &summary.verdict_suffix();
-            writeln!(
-                out,
-                "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n\
+    let title = format!("{name}: {passed} of {all} runs passed");
+    with_overview(out, &title, runs, sections::head, |out| {
+        let (class, verdict) = match (summary.verdict(), all - passed - no_effect) {
+            (SweepVerdict::Passed, _) if passed == all => {
+                ("passed", format!("✓ all {all} runs passed"))
+            }
+            (SweepVerdict::Passed, _) => ("passed", format!("✓ {passed} of {all} runs passed")),
+            (SweepVerdict::Inconclusive, _) => match summary.counts.inconclusive {
+                0 => ("inconclusive", "? inconclusive".to_owned()),
+                count => ("inconclusive", format!("? {count} of {all} runs were inconclusive")),
+            },
+            (SweepVerdict::Error, _) => ("failed", "✗ simulator error".to_owned()),
+            (_, others) => ("failed", format!("✗ {others} of {all} runs did not pass")),
+        };
+        let allowed = (failed > 0 && !summary.has_failed())
+            .then(|| format!("{} failed, as `allow_failure` allows", run_count(failed)));
+        let no_effect =
+            (no_effect > 0).then(|| format!("faults had no effect in {}", run_count(no_effect)));
+        let detail = inconclusive.clone().or(allowed).or(no_effect).unwrap_or_default()
+            + &summary.verdict_suffix();
+        writeln!(
+            out,
+            "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n\
              <p class=\"headline\"><span class=\"verdict {class}\">{verdict}</span> <span class=\"open\">{}</span></p>\n\
              <p class=\"run-info\">Run with {}, {}</p>\n</header>\n<main class=\"single\">\n<div class=\"content\">",
-                HtmlEscaped(&name),
-                HtmlEscaped(&detail),
-                HtmlEscaped(&sweep.seeds),
-                HtmlEscaped(&containers::describe_build(&sweep.build))
-            )?;
-            for warning in &replay::warnings(sweep.report) {
-                writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
+            HtmlEscaped(&name),
+            HtmlEscaped(&detail),
+            HtmlEscaped(&sweep.seeds),
+            HtmlEscaped(&containers::describe_build(&sweep.build))
+        )?;
+        for warning in &replay::warnings(sweep.report) {
+            writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
+        }
+        write_findings(out, sweep)?;
+        for (runs, findings) in causes(summary, sweep.not_passed) {
+            write_cause(out, sweep, &runs, &findings)?;
+        }
+        if summary.scenarios.len() > 1 {
+            sections::section(out, "Scenarios", &["scenario", "runs", "passed", "no effect"])?;
+            for (name, VerdictCounts { runs, passed, no_effect, .. }) in &summary.scenarios {
+                let class = if passed + no_effect == *runs { "" } else { " class=\"bad\"" };
+                let name = HtmlEscaped(name);
+                writeln!(
+                    out,
+                    "<tr><th scope=\"row\">{name}</th><td>{runs}</td><td{class}>{passed}</td><td>{no_effect}</td></tr>"
+                )?;
             }
-            write_findings(out, sweep)?;
-            for (runs, findings) in causes(summary, sweep.not_passed) {
-                write_cause(out, sweep, &runs, &findings)?;
-            }
-            if summary.scenarios.len() > 1 {
-                sections::section(out, "Scenarios", &["scenario", "runs", "passed", "no effect"])?;
-                for (name, VerdictCounts { runs, passed, no_effect, .. }) in &summary.scenarios {
-                    let class = if passed + no_effect == *runs { "" } else { " class=\"bad\"" };
-                    let name = HtmlEscaped(name);
-                    writeln!(
-                        out,
-                        "<tr><th scope=\"row\">{name}</th><td>{runs}</td><td{class}>{passed}</td><td>{no_effect}</td></tr>"
-                    )?;
-                }
-                sections::end_section(out)?;
-            }
-            for scenario in summary.scenarios.keys() {
-                write_properties(out, sweep, scenario)?;
-            }
-            writeln!(out, "</div>\n</main>")
-        },
-    )
+            sections::end_section(out)?;
+        }
+        for scenario in summary.scenarios.keys() {
+            write_properties(out, sweep, scenario)?;
+        }
+        writeln!(out, "</div>\n</main>")
+    })
 }
 
 /// Writes the table of new and saved findings.

@@ -250,9 +250,8 @@ pub(super) fn last_line(
 /// Returns the display name of a finding.
 fn name(kind: FindingKind, name: &str) -> String {
     match kind {
-        FindingKind::Invariant => format!("check {name}"),
+        FindingKind::Invariant | FindingKind::Expectation => format!("check {name}"),
         FindingKind::Property => format!("check \"{}\"", one_line(name, properties::TEXT_MAX)),
-        FindingKind::Expectation => format!("check {name}"),
         FindingKind::Unsupported | FindingKind::Simulator => name.to_owned(),
     }
 }

@@ -244,7 +244,7 @@ impl<W: Write> TextReport<W> {
         let computations = summary.computation_notes.iter();
         let computations = computations.filter(|_| is_timed || !summary.unsupported.is_empty());
         let notes = computations.cloned().chain(untested(record));
-        // An explanation needs the space, and has the messages of the exits that concern it.
+        // After a failure the notes are truncated, because the explanation quotes the relevant exits.
         let chars_max = if record.verdict() == Verdict::Failed { LINE_CHARS } else { usize::MAX };
         let first = record.verdict_notes().into_iter().map(|line| one_line(&line, chars_max));
         for line in first.chain(notes).chain(lines.iter().cloned()) {

@@ -100,7 +100,7 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
     let mut passed = rows.split_off(not_passed);
     rows.truncate(ROWS_MAX);
 
-    // A failure needs the space.
+    // If a check did not pass, one row summarizes the passed ones.
     let mut others = Vec::from_iter(defaults.into_iter().map(Row::from_check));
     if not_passed > 0 || passed.len() > PASSED_MAX {
         others.splice(0..0, passed);
