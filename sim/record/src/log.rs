@@ -89,7 +89,7 @@ pub fn without_timestamp(text: &str) -> &str {
         word.as_bytes().windows(4).any(|it| matches!(it, [b':', b'0'..=b'5', b'0'..=b'9', b':']))
     };
     let mut length = 0;
-    for word in text.split_inclusive(' ').filter(|_| !text.starts_with('{')) {
+    for word in text.split_inclusive([' ', '\t']).filter(|_| !text.starts_with('{')) {
         length += word.len();
         if is_time(word) {
             return text[length..].trim_start_matches("UTC ").trim_start();

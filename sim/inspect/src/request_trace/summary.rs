@@ -39,11 +39,13 @@ impl MessageSummary {
         Self { text: text.into(), kind, unknown: None, body: String::new() }
     }
 
-    /// Returns the text, followed by the start of the body with its credentials masked.
+    /// Returns the text without a query, which may have a credential, followed by
+    /// the start of the body with its credentials masked.
     pub(super) fn with_body(&self) -> String {
         let mut body = self.body.clone();
         squall_scenario::mask_body_credentials([&mut body]);
-        format!("{} {}", self.text, abbreviate(body.as_bytes())).trim_end().to_owned()
+        let text = self.text.split('?').next().unwrap_or_default();
+        format!("{text} {}", abbreviate(body.as_bytes())).trim_end().to_owned()
     }
 }
 
