@@ -36,7 +36,9 @@ pub use experiment::{has_failed, measure_experiment};
 pub use recovery::{is_quiet, needs_quiet_period, quiet_period_left};
 pub use rules::{ClientRules, ExitRule, Recovery, Rules};
 use run::Run;
-pub use table::{CHECKS, Check, CheckEffect, CheckRow};
+pub use table::{
+    CHECKS, Check, CheckEffect, CheckRow, RESPONDS_AS_EXPECTED, is_listed_only_on_failure,
+};
 
 /// The verdict of a run, and what it adds to the run's summary.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -27,8 +27,9 @@ pub(crate) struct Context {
     pub(crate) invocation: Invocation,
     pub(crate) frontend: Arc<dyn Frontend>,
     pub(crate) jobs: Option<NonZeroUsize>,
-    /// True if the command repeats a recorded failure, which may have been accepted since.
-    pub(crate) replays_failure: bool,
+    /// If the command repeats a recorded failure, the findings that were accepted in it. Those that have been
+    /// accepted since do not apply.
+    pub(crate) recorded_findings: Option<Vec<String>>,
 }
 
 impl Context {
@@ -59,7 +60,11 @@ impl Context {
     ) -> Result<Project, Diagnostics> {
         reject_as_scenario(file)?;
         let project = Project::read(file, selection, &self.programs, self.frontend.clone())?;
-        Ok(if self.replays_failure { project } else { project.with_findings(file, selection) })
+        let project = project.with_findings(file, selection);
+        Ok(match &self.recorded_findings {
+            Some(files) => project.retain_findings(files),
+            None => project,
+        })
     }
 
     pub(crate) fn simulated(

@@ -180,7 +180,8 @@ impl Cli {
             interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }
         let expected = args.command.expected();
-        let replays_failure = expected.is_some_and(|it| it.verdict == Verdict::Failed);
+        let failure = expected.filter(|it| it.verdict == Verdict::Failed);
+        let recorded_findings = failure.map(|it| it.accepted.clone());
         self.programs.project_name = expected.and_then(|it| it.project_name());
         self.programs.view = Some(ProjectView::default());
         let context = &Context {
@@ -188,7 +189,7 @@ impl Cli {
             invocation,
             frontend,
             jobs: execution.jobs,
-            replays_failure,
+            recorded_findings,
         };
         let result = match args.command {
             CliCommand::Run(args) => run::run(&args, context),

@@ -69,6 +69,8 @@ pub(crate) struct ReplayArgs {
 pub(crate) struct ExpectedRun {
     trace_hash: String,
     pub(crate) verdict: Verdict,
+    /// The files of the accepted findings that occurred.
+    pub(crate) accepted: Vec<String>,
     nondeterminism: Vec<String>,
     /// Empty if the record has none.
     fingerprint: Fingerprint,
@@ -197,8 +199,9 @@ pub(crate) fn check_recorded(
 
 impl ExpectedRun {
     pub(crate) fn new(summary: Summary, fingerprint: Fingerprint) -> Self {
-        let Summary { trace_hash, verdict, nondeterminism, .. } = summary;
-        Self { trace_hash, verdict, nondeterminism, fingerprint }
+        let Summary { trace_hash, verdict, accepted, nondeterminism, .. } = summary;
+        let accepted = accepted.into_iter().map(|it| it.file).collect();
+        Self { trace_hash, verdict, accepted, nondeterminism, fingerprint }
     }
 
     /// Compares a run with this one, and prints the result.

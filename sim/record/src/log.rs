@@ -99,3 +99,19 @@ pub fn without_timestamp(text: &str) -> &str {
     }
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use super::without_timestamp;
+
+    #[test]
+    fn only_a_leading_timestamp_is_removed() {
+        for (line, expected) in [
+            ("2025-01-01 00:00:05.1 UTC failed", "failed"),
+            ("2025-01-01T00:00:05Z\tERROR\tno leader", "ERROR\tno leader"),
+            ("retrying at 00:00:05 again", "retrying at 00:00:05 again"),
+        ] {
+            assert_eq!(without_timestamp(line), expected);
+        }
+    }
+}

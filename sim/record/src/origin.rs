@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ContainerInfo, Implementation, Name, Replay, TestReplay, pod_name};
+use crate::{ContainerInfo, Implementation, Name, Replay, RequestRecord, TestReplay, pod_name};
 
 /// Run metadata that a report shows before the results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +18,7 @@ pub struct Origin {
     /// The command that repeats the run, if it is that of a Rust test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<TestReplay>,
-    /// The method and path of each client's request, by the client's name. Omits a flow that the user wrote.
+    /// The method and path of each client's first request, by the client's name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clients: BTreeMap<Name, String>,
     /// The implementation of each container, in manifest order.
@@ -45,9 +45,10 @@ impl Origin {
         matches!(implementation, Some(Implementation::Image | Implementation::RealProgram))
     }
 
-    /// Returns `GET /orders`, or the name of a client that has several requests or reports operations.
-    pub fn describe_client<'a>(&'a self, client: &'a Name) -> &'a str {
-        self.clients.get(client).map_or(client.as_str(), String::as_str)
+    /// Returns `GET /orders`, or the name of a client that reports operations.
+    pub fn describe_request<'a>(&'a self, request: &'a RequestRecord) -> &'a str {
+        let only = self.clients.get(&request.client).map(String::as_str);
+        request.step.as_ref().map(Name::as_str).or(only).unwrap_or(request.client.as_str())
     }
 }
 

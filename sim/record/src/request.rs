@@ -29,6 +29,9 @@ pub struct RequestRecord {
     /// placeholders or several requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Name>,
+    /// The method and the path, with its placeholders. Only set for clients that have several requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<Name>,
     /// The response body, if the client retains bodies and it is at most 64 KiB. Otherwise only the last
     /// error response of each client has the start of its body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,6 +56,7 @@ impl RequestRecord {
             database: None,
             value: None,
             request: None,
+            step: None,
             body: None,
             operation: None,
             effect: None,

@@ -200,6 +200,7 @@ impl EditText for Invariant {
 impl EditText for RequestRecord {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit_names(editor, Message, self.backend.iter_mut().chain(&mut self.database));
+        edit_names(editor, Message, &mut self.step);
         edit_names(editor, Data, &mut self.request);
         // The body of an error response may be an excerpt.
         edit_names(editor, if self.is_ok() { Data } else { Message }, &mut self.body);

@@ -52,7 +52,7 @@ pub(crate) fn operations(record: &RunRecord, check: &Invariant, lines_max: usize
         let source = if one.is_reported() {
             operation::process(one)
         } else {
-            record.origin.describe_client(&one.client).to_owned()
+            record.origin.describe_request(one).to_owned()
         };
         (name(check, *index), source, *one)
     });

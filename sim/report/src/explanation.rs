@@ -151,7 +151,7 @@ impl<'a> Explanation<'a> {
             self.details = reasons::first(&record.summary);
         }
 
-        let request = record.origin.describe_client(&last.client);
+        let request = record.origin.describe_request(last);
         self.title = format!("`{request}` fails: {} {}", last.outcome, body.unwrap_or_default());
         self.title.truncate(self.title.trim_end().len());
 

@@ -35,7 +35,7 @@ pub(crate) fn outcomes(record: &RunRecord) -> Vec<(&str, String)> {
         });
         let own = own.map(FaultInterval::describe);
         let names = list_names(Vec::from_iter(own).into_iter(), NAMES_MAX);
-        let outcome = match describe_failures(record, &requests) {
+        let outcome = match describe_failures(record, &requests, phase.to_ms * 1000) {
             None if names.is_empty() => continue,
             Some(failures) if names.is_empty() => failures,
             failures => [names]
@@ -51,7 +51,7 @@ pub(crate) fn outcomes(record: &RunRecord) -> Vec<(&str, String)> {
     let later = record.requests.iter().enumerate();
     let later = later.filter(|(index, it)| it.sent_us >= end_us && !counted.contains(index));
     let later = Vec::from_iter(later.map(|(_, request)| request));
-    all.extend(describe_failures(record, &later).map(|failures| (ENDING, failures)));
+    all.extend(describe_failures(record, &later, u64::MAX).map(|failures| (ENDING, failures)));
     all
 }
 
@@ -62,8 +62,13 @@ fn describe_successes(record: &RunRecord, requests: &[&RequestRecord]) -> Option
     Some(format!("0 of {count} {noun}s failed, and the slowest took {slowest}"))
 }
 
-/// Describes how many of `requests` failed and how, and the later ones until the next fault.
-fn describe_failures(record: &RunRecord, requests: &[&RequestRecord]) -> Option<String> {
+/// Describes how many of `requests` failed and how, and the later ones until the next fault. Their phase ends at
+/// `end_us`.
+fn describe_failures(
+    record: &RunRecord,
+    requests: &[&RequestRecord],
+    end_us: u64,
+) -> Option<String> {
     let failed = Vec::from_iter(requests.iter().filter(|it| has_failed(it)));
     let from = clock(failed.first()?.sent_us);
 
@@ -82,7 +87,8 @@ fn describe_failures(record: &RunRecord, requests: &[&RequestRecord]) -> Option<
 
     let last_us = failed.last()?.sent_us;
     let ended_us = failed.last()?.ended_us();
-    let next_fault = record.events.iter().find(|it| it.is_fault() && it.at_us > ended_us);
+    let mut faults = record.events.iter().filter(|it| it.is_fault());
+    let next_fault = faults.find(|it| it.at_us > ended_us || it.at_us >= end_us);
     let later = record.requests.iter().filter(|it| it.sent_us > last_us);
     let later = Vec::from_iter(
         later.take_while(|it| next_fault.is_none_or(|fault| it.ended_us() < fault.at_us)),

@@ -266,7 +266,8 @@ fn counts(failed: u32, passed: u32) -> FailureCounts {
 }
 
 /// Hashes how the system is tested in the experiments of the finding `file`. Omits the configuration of
-/// the system, which a fix may change, and therefore also what discovery has found.
+/// the system, which a fix may change. Of the results of discovery, it covers only which requests of
+/// `file` are missing.
 fn digest(source: &SweepScenario, file: &Scenario) -> String {
     let Selection { explore, setup, test, requests, call_fault, implementations, .. } =
         &source.selection;
@@ -291,5 +292,13 @@ fn digest(source: &SweepScenario, file: &Scenario) -> String {
         format!("{explore} {}", write(&scenario, ""))
     };
     text.extend(call_fault.as_ref().map(ToString::to_string));
+    if scenario.is_generated() {
+        text.extend(request_names(file).difference(&request_names(&scenario)).cloned());
+    }
     format!("{:016x}", xxh3_64(text.as_bytes()))
+}
+
+fn request_names(scenario: &Scenario) -> BTreeSet<String> {
+    let requests = scenario.clients.iter().flat_map(|it| it.requests());
+    requests.map(|it| it.url.value.origin() + &it.name()).collect()
 }

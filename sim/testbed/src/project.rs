@@ -84,6 +84,15 @@ impl Project {
         Self { findings: finding::read(file, selection, &self).into(), ..self }
     }
 
+    /// Ignores the findings other than those in `files`, which are compared by their names.
+    #[must_use]
+    pub fn retain_findings(self, files: &[String]) -> Self {
+        let is_listed = |finding: &&FindingFile| {
+            files.iter().any(|file| Path::new(file).file_name() == finding.path.file_name())
+        };
+        Self { findings: self.findings.iter().filter(is_listed).cloned().collect(), ..self }
+    }
+
     /// Creates a project from a plan that was made with `programs`. Only `selection.explore` still
     /// has an effect on it.
     ///

@@ -1,8 +1,17 @@
 //! Every built-in check. The tables of the book's page "Verdicts" are generated from these rows.
 
-use squall_record::{Invariant, PropertyKind, THE_SYSTEM_STARTS};
+use squall_record::{Invariant, PropertyKind, Signature, THE_SYSTEM_STARTS};
 
 use super::{CheckResult, Run, control, crashes, exits, recovery};
+
+/// The end of the name of the check of a client's step.
+pub const RESPONDS_AS_EXPECTED: &str = " responds as expected";
+
+/// Returns true if records omit a check that passes. `name` is that of the check, or the text of its signature.
+pub fn is_listed_only_on_failure(name: &str) -> bool {
+    name.contains(RESPONDS_AS_EXPECTED)
+        || CHECKS.iter().any(|row| Signature::is_name_of_check(name, row.name))
+}
 
 /// A check that a scenario does not declare. Its value is the index of its row in [`CHECKS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -129,6 +129,6 @@ fn from_sweep(
         _ => Verdict::Inconclusive,
     };
     let replay = Invocation::default().replay(&run.file, &run.selection, Some(seed));
-    let nondeterminism = run.nondeterminism;
-    Ok(Some((replay, ExpectedRun { trace_hash, verdict, nondeterminism, fingerprint })))
+    let SweepOutcome { accepted, nondeterminism, .. } = run;
+    Ok(Some((replay, ExpectedRun { trace_hash, verdict, accepted, nondeterminism, fingerprint })))
 }

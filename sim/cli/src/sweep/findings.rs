@@ -72,9 +72,7 @@ impl SweepFindings {
     pub(super) fn statuses(&self, args: &SweepArgs, summary: &SweepSummary) -> Vec<TrackedFinding> {
         let (mut all, no_trials) = (Vec::new(), TrialTally::default());
         for (finding, trials) in &self.0 {
-            // Only their trials distinguish findings that have the same signature.
-            let is_unique = |failure: &&DistinctFailure| self.matching(failure).count() == 1;
-            let failure = summary.failures.iter().filter(is_unique).find(|it| finding.is(it));
+            let failure = summary.failures.iter().find(|it| finding.is(it));
             let row = finding.status(trials.as_ref().unwrap_or(&no_trials), summary, failure);
             // A shard without trials reports only evidence against a fix.
             if trials.is_some()

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::common::{
-    assert_contains, edit, err, expect_error, expect_status, nginx_directory, out_json, read, run,
-    squall, write,
+    assert_contains, edit, err, expect_error, expect_status, nginx_directory, out, out_json, read,
+    run, squall, unwrapped, write,
 };
 
 const HEAD: &str = "scenario: s
@@ -152,7 +152,9 @@ fn accepted_finding_hides_no_failure_after_another_fault_or_of_another_check() {
 
     set_steps(&project, POWER_OFF);
     edit(&project, "s.yaml", "for: 9s,", "for: 9s, expect: {success: 100%},");
-    assert_contains(&run(&project, "run s.yaml", 1), &["success", "known: no-failed-request"]);
+    let text = run(&project, "run s.yaml --record r.json", 1);
+    assert_contains(&text, &["success", "known: no-failed-request"]);
+    assert_contains(&run(&project, "replay r.json", 1), &["known: no-failed-request"]);
 }
 
 #[test]
@@ -177,6 +179,100 @@ fn accepted_finding_does_not_cover_another_service() {
         with_target(target);
         run(&project, "run s.yaml", status);
     }
+}
+
+#[test]
+fn accepted_partition_of_one_link_applies_to_a_step_with_several() {
+    let project = nginx_directory("accepted-link", &[(POWER, "")]);
+    for service in ["a", "b"] {
+        let line = format!("  {service}: {{image: nginx, x-squall: {{use: emulator}}}}");
+        append(&project, "docker-compose.yml", &line);
+    }
+    let with_peers = |peers: &str| {
+        set_steps(
+            &project,
+            &format!("{{at: 1s, partition: {{between: web, and: [{peers}]}}, for: 7s}}"),
+        );
+        edit(&project, "s.yaml", "2/s}]", "2/s, timeout: 1s}]");
+    };
+    edit(&project, "docker-compose.yml", "    ports", "    depends_on: [a, b]\n    ports");
+    edit(&project, "nginx.conf", "return 200 \"hello\"", "proxy_pass http://a");
+    with_peers("a");
+    run(&project, &format!("shrink s.yaml --max-runs 0 --output {POWER}"), 1);
+    append(&project, POWER, "accepted: there is one replica");
+
+    for (peers, status) in [("a, b", 0), ("a, load", 1)] {
+        with_peers(peers);
+        run(&project, "run s.yaml", status);
+    }
+}
+
+#[test]
+fn failure_is_not_accepted_if_its_control_ends_before_the_experiment() {
+    let project = nginx_directory("accepted-early-control", &[(POWER, "")]);
+    set_steps(&project, "{at: 1s, power_off: web, for: 2s}");
+    run(&project, &format!("shrink s.yaml --max-runs 0 --output {POWER}"), 1);
+    append(&project, POWER, "accepted: there is one replica");
+
+    // The first experiment passes only with the accepted fault.
+    let first =
+        "{experiment: a, for: 3s, steps: [{power_off: web, for: 2s}], expect: {success: < 90%}}";
+    let both = "{experiment: b, for: 6s, steps: [{power_off: web, for: 1s}, {at: 3s, kill: web, for: 1s}]}";
+    write(&project, "s.yaml", &format!("{HEAD}phases: [{first}, {both}]"));
+    let text = run(&project, "run s.yaml --experiment a --experiment b", 1);
+    assert!(!text.contains("known"), "{text}");
+}
+
+#[test]
+fn unexpected_response_can_be_accepted() {
+    let scenario = "scenario: s
+system: {compose: docker-compose.yml}
+clients: [{name: load, flow: [{get: 'http://localhost:8080/', expect: {body: hello}}], rate: 2/s}]
+phases: [{phase: a, for: 3s, steps: [{at: 1s, for: 1s, http: {target: web, port: 80, side: response, replace: {body: other}}}]}]";
+    let project = nginx_directory("accepted-flow", &[("s.yaml", scenario), (POWER, "")]);
+    run(&project, &format!("shrink s.yaml --max-runs 0 --output {POWER}"), 1);
+    append(&project, POWER, "accepted: the proxy may do that");
+    assert_contains(&run(&project, "run s.yaml", 0), &["known: "]);
+}
+
+#[test]
+fn startup_failure_is_saved_once() {
+    let project =
+        nginx_directory("findings-startup", &[("s.yaml", &format!("{HEAD}{EXPERIMENTS}"))]);
+    edit(&project, "s.yaml", "calm, for: 1s", "pause, for: 2s, steps: [{pause: web, for: 1s}]");
+    append(&project, "docker-compose.yml", "    healthcheck: {test: 'exit 1', interval: 1s}");
+    assert_contains(&run(&project, "run s.yaml", 1), &["new: "]);
+    assert_contains(&run(&project, "run s.yaml", 1), &["ongoing: "]);
+    assert_eq!(count_findings(&project), 1);
+}
+
+#[test]
+fn findings_with_one_signature_are_ongoing_while_it_occurs() {
+    let project = nginx_directory("findings-one-signature", &[(POWER, "")]);
+    for fault in ["power_off", "kill"] {
+        set_steps(&project, &format!("{{at: 1s, {fault}: web, for: 2s}}"));
+        let output = format!("squall/findings/{fault}.yaml");
+        run(&project, &format!("shrink s.yaml --max-runs 0 --output {output}"), 1);
+    }
+    let text = run(&project, "sweep s.yaml --seeds 2..4 --shard 1/2", 1);
+    assert_eq!(text.matches("ONGOING ").count(), 2, "{text}");
+}
+
+#[test]
+#[needs(GUESTS, PYTHON, REDIS)]
+fn finding_is_stale_if_discovery_has_dropped_its_request() {
+    let project = crate::why::orders("dropped", "lost-update", &["api"]);
+    let run = |command: &str| {
+        let mut words = Vec::from_iter(command.split(' '));
+        words.extend(["--experiment", "no faults, 4 concurrent writers"]);
+        unwrapped(&out(&squall(&project, &words)))
+    };
+    run("shrink . --max-runs 0 --output squall/findings/a.yaml");
+    edit(&project, "compose.yaml", "lost-update", "none");
+    assert_contains(&run("sweep . --seeds 0..1"), &["UNSEEN", "its failure rate is unknown"]);
+
+    edit(&project, "app.py", "\"/orders\"", "\"/items\"");
+    assert_contains(&run("sweep . --seeds 0..1"), &["the scenario or the options have changed"]);
 }
 
 #[test]

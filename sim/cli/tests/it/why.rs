@@ -166,6 +166,35 @@ fn write_that_is_stored_and_not_read_is_only_reported_as_last_seen() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
+fn service_that_has_had_a_write_is_not_reported_as_never_reached() {
+    let text = interrupt_writes("round-trip", &["api", "ledger"], "kill: redis", "run");
+    assert_contains(&text, &["ledger → redis"]);
+    assert!(!text.contains("never reached"), "{text}");
+}
+
+#[test]
+#[needs(GUESTS, PYTHON, REDIS)]
+fn writes_outside_a_volume_are_reported_as_lost_with_their_container() {
+    let project = orders("replaced", "none", &["api"]);
+    edit(&project, "compose.yaml", "redis-server", "redis-server --dir /tmp");
+    let output = squall(&project, &["run", ".", "--experiment", "replace redis"]);
+    let headline = "no write survived the replacement of the container of redis";
+    assert_contains(&(crate::common::unwrapped(&out(&output)) + &err(&output)), &[headline]);
+}
+
+#[test]
+fn failed_request_of_a_client_with_several_is_named() {
+    let client =
+        "login: [get: 'http://localhost:8080/login'], flow: [get: 'http://localhost:8080/']";
+    let scenario = SCENARIO.replace("get: 'http://localhost:8080/'", client);
+    let project =
+        nginx_directory("why-login", &[("f.yaml", &scenario.replace("kill: web", "heal: all"))]);
+    edit(&project, "nginx.conf", "location", "location /login { return 500; } location");
+    assert_contains(&run(&project, "run f.yaml", 1), &["`GET /login` fails: 500"]);
+}
+
+#[test]
 fn wrong_total_is_explained_by_a_transfer_that_repeated_a_write() {
     let line = "run scenarios/splitdim/three-faults.yaml --variant buggy --seed 1";
     let text = run(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), line, 1);

@@ -100,6 +100,8 @@ def save(name):
             redis("RPUSH", "orders", name, timeout=None)
         except ConnectionResetError:
             redis("PING")
+    elif BUG == "round-trip":  # the ledger enqueues the order, and a thread of the API takes it
+        urlopen("http://ledger:8000/", name.encode(), timeout=1).read()
     elif BUG == "retry":  # repeats a call that is not idempotent
         for attempt in range(10):
             try:
@@ -146,7 +148,7 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["content-length"]))
         try:
             if sys.argv[1] == "ledger":
-                redis("RPUSH", "orders", body.decode())
+                redis("RPUSH", "jobs" if BUG == "round-trip" else "orders", body.decode())
                 self.reply(200, {})
             else:
                 save(json.loads(body)["name"])
@@ -171,6 +173,13 @@ def work():
             time.sleep(1)
 
 
+def work_until_error():
+    while True:
+        redis("RPUSH", "orders", redis("BLPOP", "jobs", "0", timeout=None)[1])
+
+
+if sys.argv[1] == "api" and BUG == "round-trip":
+    threading.Timer(1, work_until_error).start()
 if sys.argv[1] == "worker":
     work()
 else:

@@ -39,13 +39,11 @@ impl MessageSummary {
         Self { text: text.into(), kind, unknown: None, body: String::new() }
     }
 
-    /// Returns the text without a query, which may have a credential, followed by
-    /// the start of the body with its credentials masked.
+    /// Returns the text, followed by the start of the body with its credentials masked.
     pub(super) fn with_body(&self) -> String {
         let mut body = self.body.clone();
         squall_scenario::mask_body_credentials([&mut body]);
-        let text = self.text.split('?').next().unwrap_or_default();
-        format!("{text} {}", abbreviate(body.as_bytes())).trim_end().to_owned()
+        format!("{} {}", self.text, abbreviate(body.as_bytes())).trim_end().to_owned()
     }
 }
 
@@ -63,7 +61,8 @@ fn http(data: &[u8]) -> Option<MessageSummary> {
         StartLine::Request(request) => {
             let body = memmem::find(data, b"\r\n\r\n").map_or(&[][..], |at| &data[at + 4..]);
             let body = String::from_utf8_lossy(body).into_owned();
-            let summary = MessageSummary { body, ..MessageSummary::normal(request) };
+            let mut summary = MessageSummary { body, ..MessageSummary::normal(request) };
+            squall_scenario::mask_body_credentials([&mut summary.text]);
             MessageSummary { kind: read_if(&summary.text, &["GET", "HEAD"]), ..summary }
         }
         StartLine::Status(100) => MessageSummary::new("HTTP 100", MessageKind::Interim),
@@ -202,6 +201,14 @@ mod tests {
         assert_eq!(get, MessageSummary::new("GET /data?a=1", MessageKind::Read));
         let bad = summarize(b"HTTP/1.1 502 Bad Gateway\r\n\r\n", false);
         assert_eq!(bad, summary("HTTP 502", true));
+    }
+
+    #[test]
+    fn http_summary_has_no_credential() {
+        let post =
+            summarize(b"POST /a?b=1&token=hunter2x7 HTTP/1.1\r\n\r\npassword=hunter2x8", true);
+        assert_eq!(post.text, "POST /a?b=1&token=***");
+        assert_eq!(post.with_body(), "POST /a?b=1&token=*** password=***");
     }
 
     #[test]

@@ -135,3 +135,14 @@ fn host_without_power_is_not_drawn_as_ready() {
     assert!(page.contains(r#"{"from":5000000,"to":10000000,"status":"no power","is":"down"}"#));
     assert!(written(|out| perfetto::write(out, &record)).contains("no power"));
 }
+
+#[test]
+fn failures_after_a_later_fault_do_not_count_as_later_ones() {
+    let mut record = record(60);
+    (record.summary.verdict, record.summary.invariants) = (Verdict::Passed, Vec::new());
+    record.requests[2].latency_us = 30 * SECOND_US;
+    record.requests.insert(3, request(15, 200));
+    record.events.push(step(25, ProcessAction::Kill));
+    let text = terminal(&record, Verbosity::Normal);
+    assert!(text.contains("to 12.000 s, and the next 1 succeeded"), "{text}");
+}

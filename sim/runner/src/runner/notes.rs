@@ -6,31 +6,16 @@ use squall_check::verdict::Check;
 use squall_record::untrusted::one_line;
 use squall_record::{Invariant, Origin, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
-use squall_scenario::file::client::FlowStep;
 use squall_scenario::mask_body_credentials;
 use squall_workload::examples::ResponseExamples;
 
 use crate::diagnosis;
 use crate::evidence::{Evidence, FailedRequest};
 
-/// Returns what reports show of a scenario: its description, and the request of each client.
+/// Returns what reports show of a scenario: its description, and the first request of each client.
 pub(super) fn origin(scenario: &Scenario) -> Origin {
     let clients = scenario.clients.iter().filter_map(|client| {
-        let mut requests = Vec::from_iter(client.flow.iter().filter_map(|step| match step {
-            FlowStep::Request(request) => Some(request),
-            FlowStep::Think(_) => None,
-        }));
-        let is_described = requests.len() == 1 || scenario.is_generated();
-        if requests.iter().any(|it| it.operation.is_some()) {
-            requests.retain(|it| it.operation.is_some());
-        }
-
-        // The query may have a credential.
-        let requests = Vec::from_iter(requests.iter().map(|request| {
-            let path = request.url.value.path.split('?').next().unwrap_or_default();
-            format!("{} {path}", request.method)
-        }));
-        is_described.then(|| (client.name.value.as_str().into(), requests.join(", ")))
+        Some((client.name.value.as_str().into(), client.requests().next()?.name()))
     });
 
     Origin {
@@ -81,7 +66,7 @@ pub(super) fn failure_without_faults(
         period_us: last.sent_us..=last.ended_us(),
     };
     let period = if fault_us.is_some() { "before the first fault" } else { "without any fault" };
-    let client = record.origin.describe_client(&last.client);
+    let client = record.origin.describe_request(last);
     let note = format!("every request of `{client}` failed {period}");
     let hosts = diagnosis::unhealthy_hosts(record, until_us);
     let note = diagnosis::with_log_errors(&note, record, &hosts, until_us);

@@ -93,6 +93,10 @@ pub fn save_run(
     let may_lose_power = scenario.may_lose_power();
     if !record.summary.experiments.is_empty() {
         scenario.select_experiments(&record.summary.experiment_names());
+    } else if let Some(first) = scenario.experiments().get(..1) {
+        // It failed during startup.
+        scenario.select_experiments(first);
+        scenario.remove_faults();
     }
     scenario.system.tracks_writes |= may_lose_power && !scenario.may_lose_power();
 

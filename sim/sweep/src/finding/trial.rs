@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_check::verdict::CHECKS;
+use squall_check::verdict::is_listed_only_on_failure;
 use squall_record::sweep::SweepOutcome;
 use squall_record::{FailedCheck, Signature, Verdict};
 use squall_testbed::child::ChildOutcome;
@@ -84,10 +84,7 @@ impl TrialTally {
         let ChildRunResult::Completed(summary) = &run.result else { return };
         let find_check =
             |checks: Vec<FailedCheck>| checks.into_iter().find(|it| finding.has_check(it));
-        // A record omits the built-in checks that pass.
-        let is_unlisted = CHECKS
-            .iter()
-            .any(|row| Signature::is_name_of_check(&finding.file.id.signature, row.name));
+        let is_unlisted = is_listed_only_on_failure(&finding.file.id.signature);
         if let Some(check) = find_check(FailedCheck::from_summary(summary)) {
             // A command that reports failed tests has no signature.
             let signature = Signature::all(summary).into_iter().find(|it| it.check == check);

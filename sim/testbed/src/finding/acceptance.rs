@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use squall_check::verdict::is_listed_only_on_failure;
 use squall_record::{AcceptedFailure, FailedCheck, Signature, Summary, Verdict};
 use squall_scenario::{Scenario, ScenarioPlan};
 
@@ -50,7 +51,9 @@ pub(crate) fn accepted_failures<E>(
             others.select_experiments(&summary.experiment_names());
             faults::remove(&mut others, &covered, plan);
             let has_faults = !faults::of(&others, plan).is_empty();
-            passes(&check, has_faults, &run_control(plan.with_reduced_scenario(others))?)
+            let control = run_control(plan.with_reduced_scenario(others))?;
+            control.experiments.len() == summary.experiments.len()
+                && passes(&check, has_faults, &control)
         };
         if !is_accepted {
             continue;
@@ -67,9 +70,17 @@ pub(crate) fn accepted_failures<E>(
 
 /// Returns true if a control shows that `check` fails only because of the removed faults.
 fn passes(check: &FailedCheck, has_faults: bool, control: &Summary) -> bool {
-    // A check such as `recovers` has no answer without faults.
-    let lacks_answer = has_faults && FailedCheck::inconclusive_in(control).contains(check);
-    control.unsupported.is_empty()
-        && !lacks_answer
+    // A record omits some checks that pass, and one such as `recovers` has no answer without faults.
+    let has_passed = match control.verdict {
+        Verdict::Passed => true,
+        Verdict::Inconclusive if !has_faults => true,
+        _ if FailedCheck::inconclusive_in(control).contains(check) => !has_faults,
+        _ => {
+            is_listed_only_on_failure(&check.what)
+                || FailedCheck::passed_in(control).contains(check)
+        }
+    };
+    has_passed
+        && control.unsupported.is_empty()
         && !FailedCheck::from_summary(control).contains(check)
 }

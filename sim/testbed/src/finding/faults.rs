@@ -7,7 +7,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_record::{Fault, Summary, Verdict};
 use squall_scenario::file::{
-    EVENT_CALL, EVENT_CONTAINER, EVENT_PEER, FailpointEvent, FaultTargets, ScenarioStep, StepAction,
+    EVENT_CALL, EVENT_CONTAINER, EVENT_PEER, FailpointEvent, FaultTargets, LinkEnd, Links,
+    ScenarioStep, StepAction,
 };
 use squall_scenario::{Scenario, ScenarioPlan};
 
@@ -15,13 +16,13 @@ use squall_scenario::{Scenario, ScenarioPlan};
 pub struct FaultTarget {
     /// See [`Fault::kind_name`]. For a command or chaos documents, the whole action.
     pub kind: String,
-    /// One service, or those at the ends of links. A role or a pattern has its own name.
+    /// One service, or those at the ends of a link. A role or a pattern has its own name.
     pub services: BTreeSet<String>,
 }
 
 /// Returns the faults of a scenario that has the system of `plan`.
 pub(super) fn of(scenario: &Scenario, plan: &ScenarioPlan) -> BTreeSet<FaultTarget> {
-    scenario.steps().flat_map(|step| of_step(step, plan)).collect()
+    scenario.steps().flat_map(split).filter_map(|step| of_step(&step, plan)).collect()
 }
 
 /// Returns the faults of a failed run. If an experiment failed, omits those of the other experiments.
@@ -29,6 +30,19 @@ pub(super) fn of_failure(plan: &ScenarioPlan, summary: &Summary) -> BTreeSet<Fau
     match summary.experiments.last().filter(|it| it.verdict == Verdict::Failed) {
         Some(last) => of_experiment(&plan.scenario, &last.name, plan),
         None => of(&plan.scenario, plan),
+    }
+}
+
+/// Returns the faults of the last of `experiments`, or all faults if there is none. The earlier
+/// experiments only lead to the last one.
+pub(super) fn of_last(
+    scenario: &Scenario,
+    experiments: &[String],
+    plan: &ScenarioPlan,
+) -> BTreeSet<FaultTarget> {
+    match experiments.last() {
+        Some(last) => of_experiment(scenario, last, plan),
+        None => of(scenario, plan),
     }
 }
 
@@ -45,36 +59,60 @@ pub(super) fn of_experiment(
 
 /// Removes these faults from a scenario.
 pub(super) fn remove(scenario: &mut Scenario, faults: &BTreeSet<FaultTarget>, plan: &ScenarioPlan) {
+    let remains = |step: &ScenarioStep| of_step(step, plan).is_none_or(|it| !faults.contains(&it));
     for phase in &mut scenario.phases {
-        phase.steps.retain_mut(|step| {
-            let remains = Vec::from_iter(of_step(step, plan).iter().map(|it| !faults.contains(it)));
-            if let StepAction::Fault(_, FaultTargets::Hosts(names)) = &mut step.action {
-                let mut remains = remains.iter();
-                names.retain(|_| remains.next() != Some(&false));
+        for step in std::mem::take(&mut phase.steps) {
+            let parts = split(&step);
+            if parts.iter().all(remains) {
+                phase.steps.push(step);
+            } else {
+                phase.steps.extend(parts.into_iter().filter(remains));
             }
-            remains.is_empty() || remains.contains(&true)
-        });
+        }
     }
 }
 
-/// Returns one fault for each host that a step names, or else one for the whole step.
-fn of_step(step: &ScenarioStep, plan: &ScenarioPlan) -> Vec<FaultTarget> {
-    let target = |kind: &str, names: &[String]| FaultTarget {
-        kind: kind.to_owned(),
-        services: names.iter().flat_map(|name| services(name, step, plan)).collect(),
-    };
-    let StepAction::Fault(fault, targets) = &step.action else {
-        let action = ScenarioStep { at: Duration::ZERO, duration: None, ..step.clone() };
-        return Vec::from_iter(step.action.is_fault().then(|| target(&action.to_string(), &[])));
+/// Returns one step for each host, or each pair of link ends, that a step names.
+fn split(step: &ScenarioStep) -> Vec<ScenarioStep> {
+    let StepAction::Fault(fault, targets) = &step.action else { return vec![step.clone()] };
+    let each = |end: &LinkEnd| match end {
+        Some(names) => Vec::from_iter(names.chunks(1).map(|name| Some(name.to_vec()))),
+        None => vec![None],
     };
 
-    let names = Vec::from_iter(targets.names().into_iter().map(|name| name.value));
-    match (fault, targets) {
-        (Fault::Stall(_), _) => vec![target(&fault.kind_name(), &[EVENT_CONTAINER.to_owned()])],
-        _ if !fault.is_disruptive() => Vec::new(),
-        (_, FaultTargets::Links(_)) => vec![target(&fault.kind_name(), &names)],
-        _ => names.chunks(1).map(|name| target(&fault.kind_name(), name)).collect(),
+    let mut parts = Vec::new();
+    match targets {
+        FaultTargets::Hosts(names) if names.is_empty() => parts.push(targets.clone()),
+        FaultTargets::Hosts(names) => {
+            parts.extend(names.chunks(1).map(|name| FaultTargets::Hosts(name.to_vec())));
+        }
+        FaultTargets::Links(links) => {
+            for from in each(&links.from) {
+                let link = |to| FaultTargets::Links(Links { from: from.clone(), to, ..*links });
+                parts.extend(each(&links.to).into_iter().map(link));
+            }
+        }
     }
+
+    let actions = parts.into_iter().map(|part| StepAction::Fault(fault.clone(), part));
+    actions.map(|action| ScenarioStep { action, ..step.clone() }).collect()
+}
+
+/// Returns the fault of a step that has been [`split`].
+fn of_step(step: &ScenarioStep, plan: &ScenarioPlan) -> Option<FaultTarget> {
+    let StepAction::Fault(fault, targets) = &step.action else {
+        let action = ScenarioStep { at: Duration::ZERO, duration: None, ..step.clone() };
+        let target = FaultTarget { kind: action.to_string(), services: BTreeSet::new() };
+        return step.action.is_fault().then_some(target);
+    };
+
+    let names = match fault {
+        Fault::Stall(_) => vec![EVENT_CONTAINER.to_owned()],
+        _ if !fault.is_disruptive() => return None,
+        _ => targets.names().into_iter().map(|name| name.value).collect(),
+    };
+    let services = names.iter().flat_map(|name| services(name, step, plan)).collect();
+    Some(FaultTarget { kind: fault.kind_name(), services })
 }
 
 /// Returns the services that a name in a step refers to.

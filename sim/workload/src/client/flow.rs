@@ -22,7 +22,7 @@ use crate::client::cookies::CookieJar;
 use crate::client::extract::{Patterns, ResponseReader, normalize};
 use crate::client::generate::VariableGenerator;
 use crate::client::pagination::PageReader;
-use crate::client::results::{StepViolation, step_name};
+use crate::client::results::StepViolation;
 use crate::client::session::{ClientSessions, Session};
 use crate::client::template::{Scope, Variables};
 use crate::recorder::{ExtractedValues, Recorder, Ticket};
@@ -124,9 +124,8 @@ impl FlowRunner {
     /// Records the first request of an iteration that cannot start because too many are in flight.
     pub(super) fn record_overload(&self, user: u32) {
         let variables = self.variables(user);
-        let first = self.client.requests().next();
-        let text = first.and_then(|request| self.recorded(request, self.scope(&variables)));
-        let ticket = self.recorder.record_sent(&self.name, text);
+        let Some(first) = self.client.requests().next() else { return };
+        let ticket = self.record_sent(first, self.recorded(first, self.scope(&variables)));
         let result = HttpResult::Failure(Failure::Overload);
         self.recorder.record_outcome(ticket, result, &ExtractedValues::default());
     }
@@ -199,7 +198,7 @@ impl FlowRunner {
         self.sessions.update_tally(&self.name, |tally| tally.has_sent = true);
         let (mut retries, mut may_have_effect) = (0, false);
         loop {
-            let ticket = self.recorder.record_sent(&self.name, text.clone());
+            let ticket = self.record_sent(request, text.clone());
             self.recorder.update(ticket, |record| {
                 if let Some(operation) = operation.as_mut().filter(|_| retries == 0) {
                     operation.invoked_us = record.sent_us;
@@ -255,7 +254,7 @@ impl FlowRunner {
         let (mut last, mut captured) = (None, Variables::new());
         while let Some(page) = reader.next_request(&mut variables) {
             let scope = self.scope(&variables);
-            let ticket = self.recorder.record_sent(&self.name, Some(scope.recorded(&page)));
+            let ticket = self.record_sent(request, Some(scope.recorded(&page)));
             if last.replace(ticket).is_none() {
                 self.recorder.update(ticket, |record| operation.invoked_us = record.sent_us);
             }
@@ -273,7 +272,7 @@ impl FlowRunner {
             }
             if let Some(error) = &operation.error {
                 self.sessions.update_tally(&self.name, |tally| {
-                    let reason = || format!("{}: {error}", step_name(request));
+                    let reason = || format!("{}: {error}", request.name());
                     tally.first_rejection.get_or_insert_with(reason);
                 });
                 break;
@@ -374,7 +373,7 @@ impl FlowRunner {
             Ok(_) => (HttpResult::Status(status), Outcome::Ok),
             Err(_) if !client.strict => (HttpResult::Status(status), Outcome::Indeterminate),
             Err(why) => {
-                values.start = example(format!("{}: {why}", step_name(request)).as_bytes());
+                values.start = example(format!("{}: {why}", request.name()).as_bytes());
                 (HttpResult::Failure(Failure::Unexpected), Outcome::Indeterminate)
             }
         };
@@ -411,10 +410,10 @@ impl FlowRunner {
             } else {
                 &mut tally.first_error
             };
-            first.get_or_insert_with(|| format!("{}: {reason}", step_name(request)));
+            first.get_or_insert_with(|| format!("{}: {reason}", request.name()));
             if let Some(body) = &attempt.wrong_body {
                 let (container, details) = (self.name.clone(), body.as_str().into());
-                tally.violations.entry(step_name(request)).or_insert_with(|| StepViolation {
+                tally.violations.entry(request.name()).or_insert_with(|| StepViolation {
                     request: ticket.0,
                     line: request.url.line,
                     reason: reason.clone(),
@@ -485,6 +484,14 @@ impl FlowRunner {
 
     fn recorded(&self, request: &FlowRequest, scope: Scope<'_>) -> Option<Name> {
         self.records_requests.then(|| scope.recorded(request))
+    }
+
+    fn record_sent(&self, request: &FlowRequest, text: Option<Name>) -> Ticket {
+        let ticket = self.recorder.record_sent(&self.name, text);
+        if self.client.requests().nth(1).is_some() {
+            self.recorder.update(ticket, |record| record.step = Some(request.name().into()));
+        }
+        ticket
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_check::verdict::Check;
+use squall_check::verdict::{Check, RESPONDS_AS_EXPECTED};
 use squall_record::{Invariant, Property, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
 use squall_scenario::file::{Scenario, ScenarioClient};
@@ -24,7 +24,7 @@ pub(super) struct FlowTally {
     pub(super) first_error: Option<String>,
     /// The number of responses with status 401 or 403 since a step of `flow` last succeeded.
     pub(super) denied_count: u32,
-    /// The first wrong response of each step, by [`step_name`].
+    /// The first wrong response of each step, by its name.
     pub(super) violations: BTreeMap<String, StepViolation>,
 }
 
@@ -36,11 +36,6 @@ pub(super) struct StepViolation {
     pub(super) line: u32,
     pub(super) reason: String,
     pub(super) example: PropertyExample,
-}
-
-/// Returns a step's method and path, with placeholders: `GET /orders/${order}`.
-pub(super) fn step_name(request: &FlowRequest) -> String {
-    format!("{} {}", request.method, request.url.path_only())
 }
 
 impl FlowTally {
@@ -66,7 +61,7 @@ impl FlowTally {
             return vec![Check::FlowsComplete.no_answer(detail)];
         }
         let results = self.violations.iter().map(|(step, violation)| Invariant {
-            name: format!("{name}: {step} responds as expected"),
+            name: format!("{name}: {step}{RESPONDS_AS_EXPECTED}"),
             passed: Some(false),
             detail: violation.reason.clone(),
             blames: vec![violation.request],

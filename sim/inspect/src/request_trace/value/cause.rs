@@ -7,10 +7,11 @@ use squall_container::images;
 use squall_record::request_trace::{Message, TraceNote};
 use squall_record::untrusted::one_line;
 use squall_record::{
-    AnomalyKind, ContactKind, Fault, FaultEffects, Name, ProcessLife, RequestRecord, RequestTrace,
-    ValueCause, ValueTrace, pod_name,
+    AnomalyKind, ContactKind, Fault, FaultEffects, Name, Operation, ProcessLife, RequestRecord,
+    RequestTrace, ValueCause, ValueTrace, pod_name,
 };
 
+use super::related::has_surviving_write;
 use super::search::Occurrences;
 use super::trail::{Hop, Trail};
 use crate::request_trace::diagram::host_index;
@@ -27,6 +28,7 @@ const VALUE_CHARS_MAX: usize = 60;
 pub(super) struct TracedValue<'a> {
     effects: &'a FaultEffects<'a>,
     request: &'a RequestRecord,
+    write: &'a Operation,
     /// The value as reports quote it.
     text: String,
     pub(super) trail: Trail,
@@ -53,7 +55,7 @@ impl<'a> TracedValue<'a> {
         let (found, write) = found.ok_or("they are not unique among the written values")?;
 
         let text = one_line(&write.argument().to_string(), VALUE_CHARS_MAX);
-        Ok(Self { effects, request, text, trail: Trail::new(found, write, effects)? })
+        Ok(Self { effects, request, write, text, trail: Trail::new(found, write, effects)? })
     }
 
     /// Sets the cause of `result`, with its evidence and its diagram.
@@ -71,26 +73,18 @@ impl<'a> TracedValue<'a> {
 
     /// Finds the first service that sent the value more often than it sent the control.
     fn explain_duplicate(&self, others: &Comparison<'_>, result: &mut ValueTrace) {
-        let first_repeat = |by_receiver| {
-            let normal =
-                others.control.as_ref().map(|it| it.sends(by_receiver)).unwrap_or_default();
-            let repeats = self.sends(by_receiver).into_iter().filter_map(|(key, all)| {
-                Some((all[0], *all.get(normal.get(&key).map_or(1, Vec::len))?))
-            });
-            repeats.min_by_key(|(_, again)| again.sent_us)
-        };
+        let control = others.control.as_ref();
+        let to_same = self.first_repeat(control, true);
         // A proxy may repeat a write to another service. Without a control, two receivers may be normal.
-        let repeats =
-            [first_repeat(true), others.control.as_ref().and_then(|_| first_repeat(false))];
-        let is_from_same =
-            |one: &Hop, other: &Hop| self.service(&one.from) == self.service(&other.from);
-        let repeat = match repeats {
-            [Some(same), Some(any)]
-                if !is_from_same(same.1, any.1) && any.1.sent_us < same.1.sent_us =>
+        let to_any = control.and_then(|_| self.first_repeat(control, false));
+        let repeat = match (to_same, to_any) {
+            (Some((_, same)), Some((_, any)))
+                if self.service(&same.from) != self.service(&any.from)
+                    && any.sent_us < same.sent_us =>
             {
-                Some(any)
+                to_any
             }
-            [same, any] => same.or(any),
+            _ => to_same.or(to_any),
         };
         let Some((first, again)) = repeat else {
             result.notes.push("no visible message repeated the value".to_owned());
@@ -107,6 +101,16 @@ impl<'a> TracedValue<'a> {
         result.period_us = first.sent_us..again.sent_us;
         result.evidence.push((first.sent_us, self.describe(first)));
         result.evidence.push((again.sent_us, format!("{} again", self.describe(again))));
+    }
+
+    /// Returns the earliest message that exceeds the count of `control`, and the first one of its group. See
+    /// [`Self::sends`].
+    fn first_repeat(&self, control: Option<&Self>, by_receiver: bool) -> Option<(&Hop, &Hop)> {
+        let normal = control.map(|it| it.sends(by_receiver)).unwrap_or_default();
+        let repeats = self.sends(by_receiver).into_iter().filter_map(|(key, all)| {
+            Some((all[0], *all.get(normal.get(&key).map_or(1, Vec::len))?))
+        });
+        repeats.min_by_key(|(_, again)| again.sent_us)
     }
 
     fn explain_loss(&self, others: &Comparison<'_>, result: &mut ValueTrace) {
@@ -154,6 +158,10 @@ impl<'a> TracedValue<'a> {
         });
 
         let has_sent = taken.iter().any(|(from, _)| *from == service);
+        let has_had = |host: &Name| {
+            let service = self.service(host);
+            taken.iter().any(|(from, to)| *from == service || *to == service)
+        };
         result.cause = match (next, last) {
             (Some(next), _) if next.is_request && next.arrived_us.is_some() && !has_sent => {
                 let normal = others
@@ -163,13 +171,13 @@ impl<'a> TracedValue<'a> {
                 result.evidence.extend(normal.map(|text| (next.sent_us, text)));
                 ValueCause::NotSent { service }
             }
-            (Some(next), _) => {
+            (Some(next), _) if !has_had(&next.to) => {
                 ValueCause::NotReceived { from: service, to: self.service(&next.to) }
             }
-            (None, Some(last)) if result.kind != AnomalyKind::Lost => {
+            (_, Some(last)) if result.kind != AnomalyKind::Lost => {
                 ValueCause::LastSent { from: self.service(&last.from), to: service }
             }
-            (None, _) => self.explain_last_host(host, others, result),
+            _ => self.explain_last_host(host, others, result),
         };
     }
 
@@ -223,13 +231,11 @@ impl<'a> TracedValue<'a> {
                 && period_us.contains(&it.at_us)
                 && it.discarded.iter().any(|it| files.iter().any(|file| file.path == it.path))
         });
-        let survivor_us =
-            others.earlier.as_ref().or(others.control.as_ref()).map(|it| it.request.sent_us);
         let is_replaced = faults.iter().any(|fault| {
             fault.event.event.fault().is_some_and(Fault::replaces_container)
                 && period_us.contains(&fault.from_us)
                 && self.effects.targets(fault, host.as_str())
-                && survivor_us.is_none_or(|at_us| at_us > fault.from_us)
+                && !has_surviving_write(&record.requests, self.write, fault.from_us)
         });
         // Only the files of guests are searched.
         let has_stopped = record.origin.is_guest(service.as_str())

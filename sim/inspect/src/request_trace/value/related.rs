@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use squall_record::{Anomaly, AnomalyKind, Event, Operation, Outcome, RunRecord};
+use squall_record::{Anomaly, AnomalyKind, Event, Operation, Outcome, RequestRecord, RunRecord};
 
 use super::needle::plain;
 
@@ -99,6 +99,29 @@ impl RelatedOperations {
     }
 }
 
+/// Returns true if a write like `write`, to any key, was acknowledged before `at_us`, and read after it.
+pub(super) fn has_surviving_write(
+    requests: &[RequestRecord],
+    write: &Operation,
+    at_us: u64,
+) -> bool {
+    let mut written = BTreeSet::new();
+    let mut reads = Vec::new();
+    for request in requests {
+        let operation = request.operation.as_deref().filter(|it| it.outcome == Outcome::Ok);
+        let Some(operation) = operation else { continue };
+        if request.ended_us() < at_us
+            && (&operation.source, &operation.f) == (&write.source, &write.f)
+        {
+            written.insert((plain(&operation.key), plain(operation.argument())));
+        } else if operation.invoked_us > at_us {
+            reads.push(operation);
+        }
+    }
+
+    reads.iter().any(|read| values(read).any(|it| written.contains(&(plain(&read.key), it))))
+}
+
 /// Returns the values that a read has returned.
 fn values(read: &Operation) -> impl Iterator<Item = String> {
     read.output
@@ -106,4 +129,36 @@ fn values(read: &Operation) -> impl Iterator<Item = String> {
         .map_or(std::slice::from_ref(&read.output), Vec::as_slice)
         .iter()
         .map(plain)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+    use squall_record::HttpResult;
+
+    use super::*;
+
+    fn request(at_us: u64, key: &str, input: Value, output: Value) -> RequestRecord {
+        let operation = json!({
+            "source": "load", "process": "p", "f": "f", "key": key, "input": input, "output": output,
+            "outcome": "ok", "invoked_us": at_us, "invoke_index": at_us,
+        });
+        RequestRecord {
+            operation: Some(serde_json::from_value(operation).unwrap()),
+            ..RequestRecord::new("load".into(), at_us, 1, HttpResult::Status(200))
+        }
+    }
+
+    #[test]
+    fn write_survives_if_a_later_read_of_its_key_has_it() {
+        let survives = |read_us, key, output| {
+            let write = |key, value| request(1, key, json!(value), Value::Null);
+            let read = request(read_us, key, Value::Null, output);
+            let all = [write("a", 1), write("b", 2), read];
+            has_surviving_write(&all, all[0].operation.as_ref().unwrap(), 10)
+        };
+
+        assert!(survives(20, "b", json!([2])) && survives(20, "a", json!(1)));
+        assert!(!survives(20, "a", json!([2])) && !survives(5, "b", json!([2])));
+    }
 }

@@ -53,7 +53,7 @@ fn trace(effects: &FaultEffects<'_>, index: usize, tree: &[TracedExchange]) -> O
         let [from, to] = [&call.from, &call.to].map(service);
         (call.started_us, format!("{from} → {to}  {}: {response}", request.with_body()))
     });
-    let client = record.origin.describe_client(&request.client);
+    let client = record.origin.describe_request(request);
     let mut body = request.request.as_ref().map(Name::to_string).unwrap_or_default();
     squall_scenario::mask_body_credentials([&mut body]);
     let ends = [

@@ -50,6 +50,11 @@ pub enum BodyTemplate {
 }
 
 impl FlowRequest {
+    /// Returns the method and the path, with placeholders: `GET /orders/${order}`. The query may have a credential.
+    pub fn name(&self) -> String {
+        format!("{} {}", self.method, self.url.value.path_only())
+    }
+
     /// Creates a request without headers, body or checks.
     pub fn new(method: Method, url: Located<HttpUrl>) -> Self {
         Self {
