@@ -37,7 +37,7 @@ pub use recovery::{is_quiet, needs_quiet_period, quiet_period_left};
 pub use rules::{ClientRules, ExitRule, Recovery, Rules};
 use run::Run;
 pub use table::{
-    CHECKS, Check, CheckEffect, CheckRow, RESPONDS_AS_EXPECTED, is_listed_only_on_failure,
+    CHECKS, Check, CheckEffect, CheckRow, is_listed_only_on_failure, response_check_name,
 };
 
 /// The verdict of a run, and what it adds to the run's summary.

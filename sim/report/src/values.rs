@@ -27,6 +27,11 @@ pub(crate) fn distinct<'a>(record: &'a RunRecord, check: &Invariant) -> Vec<&'a 
 
 /// Returns the cause, followed by the indented evidence.
 pub(crate) fn lines(value: &ValueTrace) -> Vec<String> {
+    if value.cause == ValueCause::Untraceable {
+        // The note includes the cause.
+        return value.notes.iter().map(|note| one_line(note, LINE_CHARS_MAX)).collect();
+    }
+
     let evidence = timeline(value.evidence.clone()).into_iter().chain(value.notes.clone());
     let evidence = evidence.map(|line| format!("  {}", one_line(&line, LINE_CHARS_MAX)));
     [one_line(&value.cause.to_string(), LINE_CHARS_MAX)].into_iter().chain(evidence).collect()

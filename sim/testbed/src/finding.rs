@@ -43,10 +43,9 @@ impl FindingId {
     /// Returns the identity of the default failure of a run, if it has one.
     pub fn of_run(plan: &ScenarioPlan, summary: &Summary) -> Option<Self> {
         let signature = Signature::all(summary).first()?.to_string();
-        let faults = if summary.experiments.is_empty() && !plan.scenario.experiments().is_empty() {
-            BTreeSet::new() // it failed during startup
-        } else {
-            faults::of_last(&plan.scenario, &summary.experiment_names(), plan)
+        let faults = match summary.experiments.last() {
+            Some(last) => faults::of_experiment(&plan.scenario, &last.name, plan),
+            None => faults::of_failure(plan, summary),
         };
         Some(Self { signature, faults })
     }
@@ -72,7 +71,11 @@ impl FindingFile {
     /// Returns `None` if `scenario` is not a finding. `source` is the plan in which it was found.
     pub fn new(path: PathBuf, scenario: Scenario, source: &ScenarioPlan) -> Option<Self> {
         let saved = scenario.finding.clone()?;
-        let faults = faults::of_last(&scenario, &scenario.experiments(), source);
+        // The earlier experiments only lead to the one that failed.
+        let faults = match scenario.experiments().last() {
+            Some(last) => faults::of_experiment(&scenario, last, source),
+            None => faults::of(&scenario, source),
+        };
         let id = FindingId { signature: saved.signature.clone(), faults };
         Some(Self { path, scenario, saved, id })
     }

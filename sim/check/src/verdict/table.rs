@@ -4,8 +4,12 @@ use squall_record::{Invariant, PropertyKind, Signature, THE_SYSTEM_STARTS};
 
 use super::{CheckResult, Run, control, crashes, exits, recovery};
 
-/// The end of the name of the check of a client's step.
-pub const RESPONDS_AS_EXPECTED: &str = " responds as expected";
+const RESPONDS_AS_EXPECTED: &str = " responds as expected";
+
+/// Returns the name of the check of a client's step.
+pub fn response_check_name(client: &str, step: &str) -> String {
+    format!("{client}: {step}{RESPONDS_AS_EXPECTED}")
+}
 
 /// Returns true if records omit a check that passes. `name` is that of the check, or the text of its signature.
 pub fn is_listed_only_on_failure(name: &str) -> bool {

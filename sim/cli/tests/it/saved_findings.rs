@@ -227,7 +227,7 @@ fn failure_is_not_accepted_if_its_control_ends_before_the_experiment() {
 fn unexpected_response_can_be_accepted() {
     let scenario = "scenario: s
 system: {compose: docker-compose.yml}
-clients: [{name: load, flow: [{get: 'http://localhost:8080/', expect: {body: hello}}], rate: 2/s}]
+clients: [{name: load, flow: [{get: {url: 'http://localhost:8080/', expect: {body: hello}}}], rate: 2/s}]
 phases: [{phase: a, for: 3s, steps: [{at: 1s, for: 1s, http: {target: web, port: 80, side: response, replace: {body: other}}}]}]";
     let project = nginx_directory("accepted-flow", &[("s.yaml", scenario), (POWER, "")]);
     run(&project, &format!("shrink s.yaml --max-runs 0 --output {POWER}"), 1);
@@ -267,6 +267,7 @@ fn finding_is_stale_if_discovery_has_dropped_its_request() {
         words.extend(["--experiment", "no faults, 4 concurrent writers"]);
         unwrapped(&out(&squall(&project, &words)))
     };
+    fs::create_dir_all(project.join("squall/findings")).unwrap();
     run("shrink . --max-runs 0 --output squall/findings/a.yaml");
     edit(&project, "compose.yaml", "lost-update", "none");
     assert_contains(&run("sweep . --seeds 0..1"), &["UNSEEN", "its failure rate is unknown"]);

@@ -6,7 +6,7 @@ mod failpoint;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use squall_check::verdict::{CHECKS, CheckEffect};
+use squall_check::verdict::{CHECKS, CheckEffect, response_check_name};
 use squall_container::limits::REPLICAS_MAX;
 use squall_host::{Diagnostics, pattern};
 use squall_record::property::TEST_PREFIX;
@@ -384,6 +384,10 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
     let commands = scenario.exec_commands().filter_map(ExecStep::property_name);
     // A record has the masked name, unless the scenario lists the original.
     let commands = commands.flat_map(|name| [secrets.masked(&name), name]);
+    let steps = scenario.clients.iter().flat_map(|client| {
+        client.requests().map(|it| response_check_name(&client.name, &it.name()))
+    });
+    let commands = commands.chain(steps.flat_map(|name| [secrets.masked(&name), name]));
     let invariants =
         names.map(str::to_owned).chain(commands).map(|what| FailedCheck { what, phase: None });
     let expectations = scenario.phases.iter().flat_map(|phase| {

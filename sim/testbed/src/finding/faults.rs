@@ -29,20 +29,11 @@ pub(super) fn of(scenario: &Scenario, plan: &ScenarioPlan) -> BTreeSet<FaultTarg
 pub(super) fn of_failure(plan: &ScenarioPlan, summary: &Summary) -> BTreeSet<FaultTarget> {
     match summary.experiments.last().filter(|it| it.verdict == Verdict::Failed) {
         Some(last) => of_experiment(&plan.scenario, &last.name, plan),
+        // It failed during startup.
+        None if summary.experiments.is_empty() && !plan.scenario.experiments().is_empty() => {
+            BTreeSet::new()
+        }
         None => of(&plan.scenario, plan),
-    }
-}
-
-/// Returns the faults of the last of `experiments`, or all faults if there is none. The earlier
-/// experiments only lead to the last one.
-pub(super) fn of_last(
-    scenario: &Scenario,
-    experiments: &[String],
-    plan: &ScenarioPlan,
-) -> BTreeSet<FaultTarget> {
-    match experiments.last() {
-        Some(last) => of_experiment(scenario, last, plan),
-        None => of(scenario, plan),
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_check::verdict::{Check, RESPONDS_AS_EXPECTED};
+use squall_check::verdict::{Check, response_check_name};
 use squall_record::{Invariant, Property, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
 use squall_scenario::file::{Scenario, ScenarioClient};
@@ -61,7 +61,7 @@ impl FlowTally {
             return vec![Check::FlowsComplete.no_answer(detail)];
         }
         let results = self.violations.iter().map(|(step, violation)| Invariant {
-            name: format!("{name}: {step}{RESPONDS_AS_EXPECTED}"),
+            name: response_check_name(name, step),
             passed: Some(false),
             detail: violation.reason.clone(),
             blames: vec![violation.request],
