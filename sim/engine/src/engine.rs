@@ -400,9 +400,12 @@ impl Engine {
     /// `id` must be the current host.
     fn check(&self, id: HostId) -> Result<(), SimulatorError> {
         if let Some(violation) = interpose::take_violation() {
-            return Err(self.simulator_error(id, violation));
+            return Err(self.simulator_error(id, &violation.to_string()));
         }
         for panic in failure::take_panics() {
+            if let Some(what) = panic.describe_second_logger() {
+                return Err(self.simulator_error(id, &what));
+            }
             if panic.is_in_engine || !failure::contains_panics(id) {
                 return Err(self.simulator_error(id, &format!("panicked: {}", panic.text)));
             }

@@ -29,6 +29,23 @@ pub(crate) struct Panic {
     pub(crate) is_in_engine: bool,
 }
 
+impl Panic {
+    /// Returns the error for a panic of `tracing` or `log`, whose global logger can be set once per process.
+    pub(crate) fn describe_second_logger(&self) -> Option<String> {
+        const MESSAGES: [&str; 2] =
+            ["global default trace dispatcher has already been set", "SetLoggerError"];
+
+        MESSAGES.iter().any(|it| self.text.contains(it)).then(|| {
+            format!(
+                "set the global logger a second time, because linked services and their restarts share one process\n  \
+                 panicked: {}\n  \
+                 help: call `init` in `main`, or use `try_init`; Squall records `tracing` events without it",
+                self.text
+            )
+        })
+    }
+}
+
 thread_local! {
     static PANICS: RefCell<Vec<Panic>> = const { RefCell::new(Vec::new()) };
     /// Hosts on which a panic ends only the task, not the run. Never iterated, so the order does

@@ -21,6 +21,7 @@
 //! detects those).
 
 mod sys;
+mod violation;
 
 use std::cell::{Cell, RefCell};
 
@@ -30,6 +31,7 @@ use squall_fault::SeededRandom;
 use crate::HostId;
 use crate::clock::HostClock;
 pub(crate) use sys::resolve_symbols;
+use violation::Violation;
 
 thread_local! {
     /// Virtual nanoseconds since the epoch, or 0 if this is not a simulation thread.
@@ -43,8 +45,8 @@ thread_local! {
     /// The last `epoll_wait` timeout: milliseconds until the runtime's next timer, or -1 if it has
     /// none.
     static PARK_MS: Cell<c_int> = const { Cell::new(0) };
-    /// Description of the first forbidden call made on this thread.
-    static VIOLATION: Cell<Option<&'static str>> = const { Cell::new(None) };
+    /// The first forbidden call made on this thread.
+    static VIOLATION: Cell<Option<Box<Violation>>> = const { Cell::new(None) };
 }
 
 /// Makes the current thread a simulation thread.
@@ -98,8 +100,8 @@ pub(crate) fn parked() -> Option<c_int> {
     }
 }
 
-/// Returns and clears the description of the first forbidden call, if any.
-pub(crate) fn take_violation() -> Option<&'static str> {
+/// Returns and clears the first forbidden call, if any.
+pub(crate) fn take_violation() -> Option<Box<Violation>> {
     VIOLATION.take()
 }
 
@@ -112,9 +114,7 @@ fn wall_ns() -> u64 {
 }
 
 fn record_violation(what: &'static str) {
-    if VIOLATION.get().is_none() {
-        VIOLATION.set(Some(what));
-    }
+    VIOLATION.set(VIOLATION.take().or_else(|| Some(Box::new(Violation::capture(what)))));
 }
 
 fn fill(out: &mut [u8]) {

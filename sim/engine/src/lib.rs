@@ -44,6 +44,9 @@ Put these lines into `.cargo/config.toml` next to your `Cargo.toml`:
 [build]
 rustflags = [\"--cfg\", \"tokio_unstable\"]
 rustdocflags = [\"--cfg\", \"tokio_unstable\"]
+
+If you have them, other flags override them. Cargo ignores `[build] rustflags` if the variable RUSTFLAGS is set, or if
+a `[target.…]` section has `rustflags`, also in `~/.cargo/config.toml`. Add the flag there.
 "
 );
 

@@ -73,6 +73,22 @@ fn opening_os_socket_is_a_simulator_error() {
         Ok(())
     });
     assert_reported(&broken, "real socket");
+    assert_reported(&broken, "simulator_errors::opening_os_socket_is_a_simulator_error\n");
+    assert_reported(&broken, "Guest::new");
+}
+
+#[test]
+fn second_global_logger_is_a_simulator_error_even_in_user_code() {
+    use tracing::subscriber::{NoSubscriber, set_global_default};
+
+    let broken = simulator_error(Config::default(), async || {
+        squall_engine::contain_panics();
+        let init = async || set_global_default(NoSubscriber::new()).expect("cannot set the logger");
+        tokio::spawn(init());
+        tokio::spawn(init());
+        std::future::pending().await
+    });
+    assert_reported(&broken, "use `try_init`");
 }
 
 #[test]

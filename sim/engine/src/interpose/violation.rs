@@ -1,0 +1,57 @@
+//! A call that a simulation must not make, and the code that made it.
+
+use std::backtrace::Backtrace;
+use std::fmt;
+
+/// The crates whose frames do not identify a caller.
+const RUNTIME: [&str; 7] = ["std", "core", "alloc", "tokio", "mio", "socket2", "futures_util"];
+
+/// The maximum number of crates that an error names.
+const CALLERS_MAX: usize = 3;
+
+const HELP: &str = "code that is linked into the simulator must use `Host` and async tasks; \
+    to run a binary unchanged, write `test.program(NAME, Guest::new(env!(\"CARGO_BIN_EXE_NAME\")))`";
+
+pub(crate) struct Violation {
+    what: &'static str,
+    /// Its symbols are resolved only when it is formatted.
+    backtrace: Backtrace,
+}
+
+impl Violation {
+    pub(super) fn capture(what: &'static str) -> Self {
+        Self { what, backtrace: Backtrace::force_capture() }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.what)?;
+        for (index, function) in callers(&self.backtrace.to_string()).iter().enumerate() {
+            write!(f, "\n  {} {function}", if index == 0 { "in" } else { "called from" })?;
+        }
+        write!(f, "\n  help: {HELP}")
+    }
+}
+
+/// Returns the innermost function of each crate in a backtrace, except those of the runtime and of Squall.
+///
+/// `Backtrace::frames` is unstable. A frame is formatted as `  12: crate::function`.
+fn callers(backtrace: &str) -> Vec<&str> {
+    let frames = backtrace.lines().filter_map(|line| line.split_once(": "));
+    let mut crates = Vec::from(RUNTIME);
+    let mut functions = Vec::new();
+
+    for (_, function) in frames {
+        let path = function.split("::").next().filter(|path| *path != function);
+        let Some(name) = path.and_then(|path| path.rsplit(['<', '&', ' ']).next()) else {
+            continue;
+        };
+        if !name.starts_with("squall") && !name.starts_with("__") && !crates.contains(&name) {
+            crates.push(name);
+            functions.push(function.trim_end_matches("::{{closure}}"));
+        }
+    }
+    functions.truncate(CALLERS_MAX);
+    functions
+}
