@@ -14,6 +14,7 @@ services:
   db:
     image: postgres:16
     x-squall: {use: emulator}
+    command: postgres -c idle_in_transaction_session_timeout=5s # releases the locks of a client that has lost power
     environment: {POSTGRES_PASSWORD: secret}
     volumes: ["./init.sql:/docker-entrypoint-initdb.d/init.sql:ro"]
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 1s}

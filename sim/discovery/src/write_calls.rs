@@ -146,6 +146,7 @@ impl ExperimentPlanner<'_> {
             nth: 1,
             within: Some(WAIT),
             stall: killed.is_none().then_some(LOSS_TIME),
+            delay: None,
             is_optional: true,
         };
         let steps = vec![ScenarioStep { when: Some(failpoint), ..action }];

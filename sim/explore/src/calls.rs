@@ -16,6 +16,9 @@ use crate::layout::SystemLayout;
 /// The time in which a call's fault ends and the system recovers, before the next phase starts.
 const RECOVERY: Duration = Duration::from_secs(30);
 
+/// The time in which an invariant such as `recovers` observes the recovered system.
+const OBSERVATION: Duration = Duration::from_secs(10);
+
 /// Removes the faults of a scenario. Also removes its expectations, which are written for those
 /// faults: one that allows no failed request would fail with any lost message.
 pub(crate) fn remove_faults(scenario: &mut Scenario) {
@@ -33,16 +36,28 @@ pub(crate) fn add_fault(scenario: &mut Scenario, fault: &CallFault) -> Result<()
         let message = format!("invalid value `{fault}` for `--call-fault`: there is no such phase");
         return Err(scenario.diagnostic(0, message));
     };
-    phase.steps.insert(0, fault_step(fault));
+    let mut step = fault_step(fault);
+    let fault_time = step.action_delay() + step.duration.unwrap_or_default();
+    let has_workload = phase.length.workload().is_some();
+    if let Some(when) = step.when.as_mut().filter(|when| when.delay.is_some()) {
+        when.is_optional = has_workload; // it may end before the kill
+    }
+    phase.steps.insert(0, step);
     if let CallFaultKind::PowerLoss(_, discard) = fault.kind {
         scenario.system.discard_unsynced = discard;
     }
-    // The end of a workload ends its faults, and the checks that follow wait for the recovery.
-    let has_workload = phase.length.workload().is_some() || scenario.generated_workload.is_some();
-    if !has_workload || index + 1 < count {
-        let recovery = ScenarioPhase::new("after the failed call", PhaseLength::For(RECOVERY));
-        scenario.phases.insert(index + 1, recovery);
-    }
+
+    // After the last phase, the ending waits for the recovery. The end of a workload ends its faults.
+    let length = if index + 1 < count {
+        RECOVERY
+    } else if has_workload {
+        return Ok(());
+    } else {
+        let recovery = scenario.invariants.iter().filter_map(|it| Some(it.recovery_time()?.0));
+        fault_time + recovery.max().map_or(Duration::ZERO, |time| time + OBSERVATION)
+    };
+    let phase = ScenarioPhase::new("after the failed call", PhaseLength::For(length));
+    scenario.phases.insert(index + 1, phase);
     Ok(())
 }
 
@@ -100,7 +115,7 @@ pub(crate) fn remove_forbidden_kills(
             permitted.any(|kind| matches!(kind, CallFaultKind::Kill(_)))
         };
         verdicts.retain(|kind, _| match kind {
-            CallFaultKind::CallerKilled => can_kill(caller),
+            CallFaultKind::CallerKilled | CallFaultKind::LateThenKilled => can_kill(caller),
             CallFaultKind::CalleeKilled => can_kill(callee),
             _ => true,
         });

@@ -95,6 +95,7 @@ pub(crate) fn generate_failpoint(
         target: slot.target.to_owned().into(),
         event: to_event(class, is_any_path, random),
         nth: log_uniform(expected, random),
+        delay: None,
         is_optional: false,
         within: Some(within),
         stall,
@@ -129,15 +130,22 @@ pub(crate) fn choose_state_change<'a>(
 /// Returns the time by which a generated step has been undone.
 pub(crate) fn latest_end(step: &ScenarioStep) -> Duration {
     let armed = step.when.as_ref().and_then(|when| when.within);
-    step.at + [armed, step.stall(), step.duration].into_iter().flatten().sum::<Duration>()
+    step.at + step.action_delay() + [armed, step.duration].into_iter().flatten().sum::<Duration>()
 }
 
-/// Returns the syscall class of an event class, or `None` for a log line or a call.
-fn kind(class: &EventClass) -> Option<SyscallClass> {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum EventKind {
+    Log,
+    Syscall(SyscallClass),
+    Call,
+}
+
+fn kind(class: &EventClass) -> EventKind {
     match class {
-        EventClass::File(class, _) => Some(*class),
-        EventClass::Send { .. } => Some(SyscallClass::Send),
-        EventClass::Log(_) | EventClass::Call { .. } => None,
+        EventClass::File(class, _) => EventKind::Syscall(*class),
+        EventClass::Send { .. } => EventKind::Syscall(SyscallClass::Send),
+        EventClass::Log(_) => EventKind::Log,
+        EventClass::Call { .. } => EventKind::Call,
     }
 }
 
@@ -152,15 +160,15 @@ fn choose_class<'a>(
     kinds.dedup();
     // Durability depends on the order of writes, syncs and responses.
     let kind_weight = |kind: &_| match kind {
-        Some(SyscallClass::Sync) => 3.0,
-        Some(SyscallClass::Write) => 2.0,
+        EventKind::Syscall(SyscallClass::Sync) => 3.0,
+        EventKind::Syscall(SyscallClass::Write) => 2.0,
         _ => 1.0,
     };
     let chosen = choose_weighted(&kinds, kind_weight, random)?;
     let counts: Vec<_> =
         classes.iter().copied().filter(|(class, _)| kind(class) == chosen).collect();
-    let is_commit =
-        matches!(chosen, Some(SyscallClass::Sync | SyscallClass::Write)) && random.coin();
+    let is_commit = matches!(chosen, EventKind::Syscall(SyscallClass::Sync | SyscallClass::Write))
+        && random.coin();
     let weight = |&(_, count): &(_, u64)| {
         let root = (count as f64).sqrt();
         if is_commit { root } else { root.recip() }
@@ -191,7 +199,7 @@ fn choose_action(
     let quarter = Duration::from_millis(slot.duration.as_millis() as u64 / 4);
     let [quarter, half] = [quarter, quarter * 2].map(|time| time.min(slot.action_duration_max));
     let stall = Duration::from_millis(random.choose(&STALLS_MS)).min(quarter);
-    let is_lock = kind(class) == Some(SyscallClass::Lock);
+    let is_lock = kind(class) == EventKind::Syscall(SyscallClass::Lock);
     let only_stall = (StepAction::on_hosts(Fault::Stall(stall), Vec::new()), None, None);
     if random.chance(if is_lock { 0.8 } else { 0.15 }) {
         return only_stall;
@@ -202,8 +210,6 @@ fn choose_action(
         (crashes, Some(other)) if crashes.is_empty() || !prefers_crash => {
             return (other.clone(), None, other.can_be_undone().then_some(half));
         }
-        // As with `--each-call`, a call triggers a kill in preference to a power loss.
-        (crashes, _) if matches!(class, EventClass::Call { .. }) => &crashes[0],
         (crashes, _) => &crashes[if random.chance(0.7) { crashes.len() - 1 } else { 0 }],
     };
     // During a stall, other threads can acknowledge data that is not yet durable.

@@ -113,7 +113,7 @@ impl RunGenerator {
             && budgets.any(|budget| budget.kinds().contains(&ExploreFault::Failpoint))
     }
 
-    pub fn has_rust_services(&self) -> bool {
+    fn has_rust_services(&self) -> bool {
         self.plan.outline.containers.iter().any(|it| it.implementation == Implementation::Service)
     }
 

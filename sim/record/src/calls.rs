@@ -97,6 +97,8 @@ pub enum CallFaultKind {
     ResponseLost,
     CalleeKilled,
     CallerKilled,
+    /// The response arrives after the caller's timeout, and the caller is killed soon afterwards.
+    LateThenKilled,
     Kill(SyscallEdge),
     PowerLoss(SyscallEdge, UnsyncedDiscard),
 }
@@ -121,8 +123,13 @@ impl CallInventory {
 
 impl CallFaultKind {
     /// The faults of a [`CallTarget::Network`].
-    pub const NETWORK: [Self; 4] =
-        [Self::RequestLost, Self::ResponseLost, Self::CalleeKilled, Self::CallerKilled];
+    pub const NETWORK: [Self; 5] = [
+        Self::RequestLost,
+        Self::ResponseLost,
+        Self::CalleeKilled,
+        Self::CallerKilled,
+        Self::LateThenKilled,
+    ];
 
     /// The faults of a [`CallTarget::Storage`].
     pub const STORAGE: [Self; 8] = [
@@ -143,6 +150,7 @@ impl CallFaultKind {
             Self::ResponseLost => "response-lost",
             Self::CalleeKilled => "callee-killed",
             Self::CallerKilled => "caller-killed",
+            Self::LateThenKilled => "late-then-killed",
             Self::Kill(Before) => "kill-before",
             Self::Kill(After) => "kill-after",
             Self::PowerLoss(Before, _) => "power-loss-before",

@@ -31,6 +31,12 @@ const VARIANTS_MAX: usize = 24;
 /// timeout retries in the meantime.
 pub const LOSS_TIME: Duration = Duration::from_secs(4);
 
+/// How long a late response is withheld. It exceeds the common timeouts of 5 s and 10 s.
+const LATE_TIME: Duration = Duration::from_secs(11);
+
+/// How long the caller continues after a late response, until it is killed.
+const KILL_DELAY: Duration = Duration::from_secs(1);
+
 /// The time after which a crashed container is started again.
 pub const DOWNTIME: Duration = Duration::from_secs(1);
 
@@ -74,7 +80,7 @@ pub fn distinct_calls(
         let mut verdicts = BTreeMap::from(CallFaultKind::NETWORK.map(|kind| (kind, None)));
         // A kill would end the workload, whatever the system does.
         verdicts.retain(|kind, _| match kind {
-            CallFaultKind::CallerKilled => !is_test,
+            CallFaultKind::CallerKilled | CallFaultKind::LateThenKilled => !is_test,
             CallFaultKind::CalleeKilled => !runs_workload(plan, callee),
             _ => true,
         });
@@ -112,15 +118,18 @@ pub fn distinct_calls(
     CallInventory { rows: rows.collect(), notes }
 }
 
-/// Counts the calls of the Rust services within `period`, per replica. They have no syscalls at which a
-/// failpoint could fire.
+/// Counts the calls of the guests and the Rust services within `period`, per replica.
 pub fn count_calls(
     plan: &ScenarioPlan,
     observed: &[ObservedCall],
     period: Range<Duration>,
 ) -> EventCounts {
-    let services =
-        plan.outline.containers.iter().filter(|it| it.implementation == Implementation::Service);
+    let services = plan.outline.containers.iter().filter(|it| {
+        matches!(
+            it.implementation,
+            Implementation::Service | Implementation::Image | Implementation::RealProgram
+        )
+    });
     // A container of a pod is called `WORKLOAD/CONTAINER`.
     let services = BTreeSet::from_iter(services.filter_map(|it| it.name.split('/').next()));
     let events = services.into_iter().filter_map(|service| {
@@ -162,6 +171,9 @@ pub fn fault_step(CallFault { kind, call }: &CallFault) -> ScenarioStep {
             let links = Links::between(None, Some(names(EVENT_CALL)));
             (StepAction::on_links(Fault::Reset, links), Some(LOSS_TIME), None)
         }
+        CallFaultKind::LateThenKilled => {
+            (StepAction::on_hosts(kill, names(EVENT_CONTAINER)), Some(LATE_TIME), Some(DOWNTIME))
+        }
         CallFaultKind::CalleeKilled => crash(kill, EVENT_PEER),
         CallFaultKind::CallerKilled | CallFaultKind::Kill(_) => crash(kill, EVENT_CONTAINER),
         CallFaultKind::PowerLoss(..) => crash(Fault::PowerOff, EVENT_CONTAINER),
@@ -184,7 +196,8 @@ pub fn fault_step(CallFault { kind, call }: &CallFault) -> ScenarioStep {
         }
     };
     let target = call.caller.clone().into();
-    let when = Failpoint { target, event, nth, within: None, stall, is_optional: false };
+    let delay = (*kind == CallFaultKind::LateThenKilled).then_some(KILL_DELAY);
+    let when = Failpoint { target, event, nth, within: None, stall, delay, is_optional: false };
     ScenarioStep { line: 0, at, when: Some(when), action, duration }
 }
 

@@ -4,6 +4,8 @@ use squall_host::pattern;
 
 pub const HANDSHAKE: &str = "handshake";
 pub const PREPARE: &str = "PREPARE";
+/// A request to PostgreSQL that has only Sync, Flush and Close messages, or an empty query.
+pub const PING: &str = "ping";
 pub const BEGINS: [&str; 3] = ["BEGIN", "START", "MULTI"];
 
 /// The characters between the words of a name.
@@ -70,7 +72,7 @@ impl CallName {
 /// Returns false for the calls that change nothing at the callee. Their context omits the route,
 /// so that they are not distinct for each one.
 pub fn has_effect(name: &str) -> bool {
-    name != HANDSHAKE && name != PREPARE && !BEGINS.contains(&name)
+    ![HANDSHAKE, PREPARE, PING].contains(&name) && !BEGINS.contains(&name)
 }
 
 #[cfg(test)]

@@ -39,7 +39,7 @@ pub enum EventClass {
     Send { peer: Option<String>, port: u16 },
     /// A log line that matches this pattern.
     Log(String),
-    /// A call of a Rust service to another service, whose name matches this pattern.
+    /// A call to another service, whose name matches this pattern.
     Call { peer: String, name: String },
 }
 

@@ -53,7 +53,7 @@ pub struct ObservedSyscall {
 #[derive(Default)]
 pub struct PhaseLog {
     /// The times of the phases, which a summary rounds to milliseconds.
-    times: Vec<Range<Duration>>,
+    pub times: Vec<Range<Duration>>,
     /// The sets of hosts that each service has had since the first phase.
     hosts: BTreeMap<String, BTreeSet<BTreeSet<HostId>>>,
 }

@@ -13,7 +13,7 @@ use squall_explore::{BASELINE_SEED, Baseline, RunGenerator};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::{FailedCheck, Selection, Summary, Verdict};
 use squall_runner::call_inventory::{CallSink, count_calls};
-use squall_runner::event_counts::EventCountsSink;
+use squall_runner::event_counts::{EventCountsSink, ServiceEvents};
 use squall_runner::{RunError, RunOptions};
 
 use crate::{PlannedRun, Project, fingerprint, preliminary};
@@ -69,8 +69,7 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
 
 fn simulate(run: &PlannedRun, generator: &RunGenerator) -> Result<Outcome, RunError> {
     let event_counts = generator.has_failpoints().then(EventCountsSink::default);
-    let calls =
-        (generator.has_failpoints() && generator.has_rust_services()).then(CallSink::default);
+    let calls = generator.has_failpoints().then(CallSink::default);
     let options = RunOptions { event_counts, calls, ..run.options() };
     let record = run.simulate_with(&options, Arc::new(()), None)?;
     let mut events = options.event_counts.map(|sink| sink.lock().clone()).unwrap_or_default();
@@ -78,7 +77,8 @@ fn simulate(run: &PlannedRun, generator: &RunGenerator) -> Result<Outcome, RunEr
     if let (Some(calls), Some(first), Some(last)) = (options.calls, phases.first(), phases.last()) {
         let period = Duration::from_millis(first.from_ms)..Duration::from_millis(last.to_ms);
         for (service, calls) in count_calls(&run.plan, &calls.lock(), period) {
-            events.entry(service).or_insert(calls);
+            let empty = ServiceEvents { steady_time: calls.steady_time, classes: Vec::new() };
+            events.entry(service).or_insert(empty).classes.extend(calls.classes);
         }
     }
     Ok(Outcome {

@@ -76,17 +76,15 @@ fn simulate(
     };
     let phases = Arc::new(Mutex::new(PhaseLog::default()));
     let summary = run.simulate_with(&options, phases.clone(), None)?.summary;
-    let end_ms = summary.phases.last().map_or(0, |phase| phase.to_ms);
-    let is_late = |at: Duration| at.as_millis() > u128::from(end_ms);
-    let phase_at = |at: Duration| {
-        let phase = summary.phases.iter().rposition(|it| u128::from(it.from_ms) <= at.as_millis());
-        phase.filter(|_| !is_late(at))
-    };
+    let phases = phases.lock();
+    let is_late = |at: Duration| phases.times.last().is_none_or(|phase| at >= phase.end);
+    // A failpoint is armed after the events at the start of its phase.
+    let phase_at = |at: Duration| phases.times.iter().position(|it| it.start < at && at < it.end);
     let (calls, syscalls) = (calls.lock(), syscalls.lock());
     let mut inventory = distinct_calls(&run.plan, &calls, phase_at);
     project.generator.remove_forbidden_kills(run.seed, &mut inventory.rows);
     let crashes = project.generator.permitted_crashes(run.seed);
-    let storage = distinct_syscalls(&syscalls, &phases.lock(), crashes, &run.plan.secrets);
+    let storage = distinct_syscalls(&syscalls, &phases, crashes, &run.plan.secrets);
     inventory.rows.extend(storage.rows);
     inventory.notes.extend(storage.notes);
     let mut times = calls.iter().map(|it| it.at).chain(syscalls.values().flatten().map(|it| it.at));

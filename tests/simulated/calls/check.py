@@ -26,7 +26,7 @@ def sweep(directory, case, *args):
     rows = summary["calls"]["rows"]
     others = {(row["call"], fault, verdict) for row in rows for fault, verdict in row["verdicts"].items() if verdict != "passed"}
     print(f"{case}: {len(rows)} calls, {summary['planned']} runs, not passed: {sorted(others)}", flush=True)
-    assert len(rows) >= 10 and summary["planned"] == 4 * len(rows)
+    assert len(rows) >= 10 and summary["planned"] == 5 * len(rows)
     return result.returncode, summary, others
 
 

@@ -17,7 +17,7 @@ Examples:
   squall sweep scenarios/postgres-compose/kill-follower.yaml --seeds 0..200
   squall sweep scenarios --seeds 0..1000 --max-time 10m --output sweep.jsonl
   squall sweep scenarios --explore --shrink                  generate faults, save new findings
-  squall sweep . --test 'tests: pytest' --each-call          make each call fail in four ways
+  squall sweep . --test 'tests: pytest' --each-call          make each call fail in five ways
   squall sweep FILE --each-call=storage                      crash at each sync, rename and removal
   squall sweep scenarios --until-failure                     stop at the first failing seed
   squall sweep FILE --seeds 0..500 --metric failover_ms      distribution of failover times

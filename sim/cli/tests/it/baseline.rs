@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
-use crate::common::{command, directory, err, out, write};
+use crate::common::{command, directory, err, out, run, write};
 use crate::images::save;
 
 const COMPOSE: &str = "services:
@@ -74,4 +74,19 @@ fn discovery_is_reused_with_the_same_result_until_an_input_changes() {
     assert_eq!(generate(&["--request", "curl -u me:hunter2x7 localhost:8080/a"]).1.len(), 2);
     crate::common::edit(project, "nginx.conf", "location", "location /b { return 200; } location");
     assert_eq!(generate(&[]).1.len(), 3);
+}
+
+#[test]
+#[needs(GUESTS, PYTHON, REDIS)]
+fn generated_failpoints_fire_at_the_calls_of_a_guest() {
+    let project = crate::why::orders("baseline", "none", &["api"]);
+    let scenario = "scenario: x
+system: {compose: compose.yaml}
+clients: [{name: load, get: 'http://localhost:8000/orders', rate: 1/s}]
+phases: [{phase: a, for: 30s, explore: {faults: [failpoint, power_off], services: [api]}}]";
+    write(&project, "x.yaml", scenario);
+
+    let generate = |seed| run(&project, &format!("init x.yaml --explore --seed {seed}"), 0);
+    let is_at_call = |text: String| text.lines().any(|line| line.contains("call: LRANGE orders"));
+    assert!((0..10).map(generate).any(is_at_call));
 }

@@ -44,15 +44,15 @@ fn project(name: &str, scenario: &str) -> PathBuf {
 }
 
 #[test]
-fn each_call_fails_in_four_runs_and_a_failure_replays() {
+fn each_call_fails_in_five_runs_and_a_failure_replays() {
     let project = project("each-call", SCENARIO);
     let text = run(&project, "sweep x.yaml --each-call", 1);
     let expected = [
-        "call request lost response lost callee killed caller killed",
-        "front → back GET /a/{id} passed passed passed passed",
-        "front → back GET /b FAILED FAILED FAILED passed",
+        "call request lost response lost callee killed caller killed late then killed",
+        "front → back GET /a/{id} passed passed passed passed passed",
+        "front → back GET /b FAILED FAILED FAILED passed passed",
         "--call-fault '2:request-lost front back GET /b'",
-        "failed: 8 runs",
+        "failed: 10 runs",
     ];
     assert_contains(&unwrapped(&text), &expected);
     let replay = text.lines().find_map(|line| line.strip_prefix("    replay: squall ")).unwrap();

@@ -158,6 +158,7 @@ impl Scheduler<'_> {
             nth: 1,
             within: Some(within),
             stall: None,
+            delay: None,
             is_optional: false,
         };
         (step.at, step.when) = (round.at, Some(when));

@@ -1,4 +1,4 @@
-//! Simplifies failpoints: removes the trigger or the stall, lowers `nth`, and shortens the stall.
+//! Simplifies failpoints: removes the trigger, the stall or the delay, lowers `nth`, and shortens the stall.
 
 use squall_scenario::file::{EVENT_CONTAINER, Failpoint, Fault, ScenarioStep, StepAction};
 
@@ -15,7 +15,9 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
 
 /// Returns the complexity of a step's failpoint. A step that fires at a time has none.
 pub(super) fn parts(step: &ScenarioStep) -> usize {
-    step.when.as_ref().map_or(0, |when| 1 + usize::from(when.stall.is_some()))
+    step.when
+        .as_ref()
+        .map_or(0, |when| 1 + usize::from(when.stall.is_some()) + usize::from(when.delay.is_some()))
 }
 
 /// Returns the sum of a failpoint's `nth` and its stall in milliseconds.
@@ -30,6 +32,7 @@ fn simpler(step: &ScenarioStep) -> Vec<ScenarioStep> {
     let with = |when: Failpoint| ScenarioStep { when: Some(when), ..step.clone() };
     let mut all = Vec::from_iter(without_trigger(step, when));
     all.extend(when.stall.map(|_| with(Failpoint { stall: None, ..when.clone() })));
+    all.extend(when.delay.map(|_| with(Failpoint { delay: None, ..when.clone() })));
     let mut counts = vec![1, 2, when.nth / 10, when.nth / 2];
     counts.retain(|nth| (1..when.nth).contains(nth));
     counts.sort_unstable();

@@ -17,6 +17,7 @@ use squall_compose::plan::{ComposePlan, ContainerPlan};
 use squall_container::hosts::HostId;
 use squall_engine::{Config, Control, LineStream, ProcessExit};
 use squall_fault::Link;
+use squall_guest::{GuestInputs, MountCache};
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
@@ -71,7 +72,14 @@ impl BootInputs {
         let binds = binds.filter_map(|path| fs::metadata(path).ok().filter(fs::Metadata::is_file));
         let binds: Vec<_> = binds.map(|file| (file.len(), file.modified().ok())).collect(); // saved files include copies of these
         let programs = with_versions(&self.plan.container_info);
-        let text = format!("{self:?} {squall:?} {binds:?} {programs:?}");
+
+        let guests = self.plan.containers.iter().filter(|it| it.service.implementation.is_real());
+        let guests = guests.filter_map(|it| GuestInputs::new(&it.launch, &MountCache::default()));
+        let executables = guests.flat_map(|it| it.executables).flat_map(fs::metadata);
+        let executables =
+            Vec::from_iter(executables.map(|file| (file.len(), file.modified().ok())));
+
+        let text = format!("{self:?} {squall:?} {binds:?} {programs:?} {executables:?}");
         Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
     }
 }

@@ -57,6 +57,12 @@ pub struct ScenarioStep {
 }
 
 impl ScenarioStep {
+    /// Returns the time from the event of the step's failpoint until its action.
+    pub fn action_delay(&self) -> Duration {
+        let delay = self.when.as_ref().and_then(|when| when.delay);
+        self.stall().unwrap_or_default().saturating_add(delay.unwrap_or_default())
+    }
+
     /// Returns how long the thread that reaches the step's failpoint is blocked.
     pub fn stall(&self) -> Option<Duration> {
         match self.action {

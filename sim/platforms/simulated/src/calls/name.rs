@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_runner::call_name::{BEGINS, CallName, HANDSHAKE, PREPARE, has_effect};
+use squall_runner::call_name::{BEGINS, CallName, HANDSHAKE, PING, PREPARE, has_effect};
 
 use super::shape;
 use crate::protocol::StartLine;
@@ -107,6 +107,7 @@ impl CallNamer {
     fn postgres(&mut self, head: &[u8]) -> Option<Vec<String>> {
         let is_last_attempt = head.len() >= HEAD_BYTES_MAX;
         let (mut statements, mut rest, mut is_complete) = (Vec::new(), head, is_last_attempt);
+        let mut is_ping = true;
         while let [kind, a, b, c, d, ref tail @ ..] = *rest {
             let length = (u32::from_be_bytes([a, b, c, d]) as usize).saturating_sub(4);
             if length > tail.len() && !is_last_attempt {
@@ -131,9 +132,11 @@ impl CallNamer {
                 b'p' => statements.push(HANDSHAKE.to_owned()),
                 _ => {}
             }
+            is_ping &= b"CSH".contains(&kind) || (kind == b'Q' && length <= 1);
             is_complete |= !b"PBDEC".contains(&kind);
             rest = next;
         }
+        statements.extend(is_ping.then(|| PING.to_owned()));
         is_complete.then_some(statements)
     }
 
@@ -215,6 +218,13 @@ mod tests {
     use super::*;
 
     const STARTUP: &[u8] = b"\0\0\0\x0b\0\x03\0\0u\0\0";
+
+    #[test]
+    fn request_without_a_statement_is_a_ping() {
+        for request in [&b"S\0\0\0\x04"[..], b"Q\0\0\0\x05\0", b"C\0\0\0\x07Sa\0S\0\0\0\x04"] {
+            assert_eq!(names(&[STARTUP, request]), ["handshake", "ping"]);
+        }
+    }
 
     /// Names requests of one connection. `after` follows a name in parentheses.
     fn names(requests: &[&[u8]]) -> Vec<String> {

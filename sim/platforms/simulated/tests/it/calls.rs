@@ -167,6 +167,19 @@ fn kill_of_the_caller_loses_its_message() {
 }
 
 #[test]
+fn delayed_action_follows_the_delivery_of_the_message() {
+    for (stall, kill_s) in [("", 1), (", stall: 2s", 3)] {
+        let when = format!("before: response, delay: 1s{stall}");
+        let record = run("calls-delay", COMPOSE, &when, "kill: peer");
+        assert_eq!(log(&record), "got /refund|/refund Ok(())|got /ship|/ship Ok(())", "{when}");
+
+        let kill = record.events.iter().find(|it| it.event.to_string() == "killed").unwrap();
+        let delay_ms = (kill.at_us - time_us(&record, "/charge")) / 1_000;
+        assert!((kill_s * 1_000..kill_s * 1_000 + 500).contains(&delay_ms), "{when}: {delay_ms}");
+    }
+}
+
+#[test]
 fn inventory_has_each_call_and_does_not_change_the_run() {
     for system in [COMPOSE, SHARED_NETWORK, KUBERNETES] {
         let (plan, sink) = (plan("calls-inventory", system, ""), CallSink::default());
@@ -174,7 +187,7 @@ fn inventory_has_each_call_and_does_not_change_the_run() {
         let record = simulate_with(&plan, &options);
         assert_eq!(record.summary.trace_hash, simulate(&plan, 1).summary.trace_hash);
         let inventory = distinct_calls(&plan, &sink.lock(), |_| Some(0));
-        let faults = Vec::from_iter(inventory.faults().step_by(4).map(|it| it.to_string()));
+        let faults = Vec::from_iter(inventory.faults().step_by(5).map(|it| it.to_string()));
         let paths = ["/charge", "/refund", "/ship"];
         assert_eq!(faults, paths.map(|path| format!("request-lost shop payments POST {path}")));
     }

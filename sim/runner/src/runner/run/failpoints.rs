@@ -1,8 +1,9 @@
 //! Runs the steps that have a failpoint: arms it, and schedules the step's events when it fires.
 //!
-//! The thread that reached a failpoint stays blocked until the step's action has been executed.
+//! The thread that reached a failpoint stays blocked until the step's action has been executed. With a `delay`, it
+//! stays blocked only for the stall.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -22,6 +23,8 @@ pub(super) struct Failpoints {
     armed: BTreeMap<usize, (ScenarioStep, Failpoint, ArmedFailpoint)>,
     /// The stalled threads, each with the name of its container.
     stalled: BTreeMap<usize, (String, FailpointHit)>,
+    /// The failpoints that have fired, and whose action follows a `delay`.
+    delayed: BTreeSet<usize>,
     /// The ends of the connections that are reset when their messages are released.
     resets: BTreeMap<usize, Links>,
     fired: BTreeMap<usize, Failpoint>,
@@ -83,15 +86,26 @@ impl ScenarioRun<'_> {
         if let Some(call) = hit.call.take() {
             self.bind_call(id, &mut step, &container, call);
         }
-        let (step, due) = (Arc::new(ScenarioStep { when: None, ..step }), self.now());
-        let at = due + stall.unwrap_or_default();
+
+        let due = self.now();
+        let at = due + step.action_delay();
+        let step = Arc::new(ScenarioStep { when: None, ..step });
         let event =
             |at, undo| TimelineEvent { at, due, step: step.clone(), injection: None, undo, id };
         self.pending.extend(step.duration.map(|duration| event(at + duration, true)));
         self.pending.push_front(event(at, false));
+
+        if when.delay.is_some() {
+            self.failpoints.delayed.insert(id);
+            self.pending.extend(stall.map(|stall| {
+                let action = StepAction::on_hosts(Fault::Stall(stall), Vec::new());
+                let step = ScenarioStep { action, duration: None, ..ScenarioStep::clone(&step) };
+                TimelineEvent { step: Arc::new(step), ..event(due + stall, false) }
+            }));
+        }
         if stall.is_some() {
             self.failpoints.stalled.insert(id, (container, hit));
-        } else {
+        } else if when.delay.is_none() {
             // A timer would let the container run until the next millisecond. The platform applies
             // the action before it resumes the container, although `hit` is dropped here.
             self.execute_next();
@@ -116,10 +130,13 @@ impl ScenarioRun<'_> {
         }
     }
 
-    /// Releases the stalled threads whose action is no longer pending.
+    /// Releases the stalled threads whose action, or whose stall before a delay, is no longer pending.
     pub(super) fn release_stalls(&mut self) {
-        let pending = &self.pending;
-        let is_over = |id: usize| !pending.iter().any(|it| it.id == id && !it.undo);
+        let pending = |id: usize| self.pending.iter().filter(move |it| it.id == id && !it.undo);
+        let delayed = &mut self.failpoints.delayed;
+        delayed.retain(|id| pending(*id).next().is_some());
+        let is_over = |id: usize| !pending(id).any(|it| !delayed.contains(&id) || is_stall(it));
+
         for (id, links) in self.failpoints.resets.extract_if(.., |id, _| is_over(*id)) {
             self.faults.record_call_reset(id, &links);
         }
@@ -135,20 +152,20 @@ impl ScenarioRun<'_> {
         }
     }
 
-    /// Disarms all failpoints and cancels all stalls, with their actions.
+    /// Disarms all failpoints and cancels all stalls and delays, with their actions.
     pub(super) fn cancel_failpoints(&mut self) {
         self.disarm_all();
-        let is_stalled = |event: &TimelineEvent| self.failpoints.stalled.contains_key(&event.id);
+        let Failpoints { stalled, delayed, .. } = &self.failpoints;
+        let is_waiting =
+            |it: &TimelineEvent| stalled.contains_key(&it.id) || delayed.contains(&it.id);
         let (cancelled, others): (VecDeque<_>, _) =
-            std::mem::take(&mut self.pending).into_iter().partition(is_stalled);
+            std::mem::take(&mut self.pending).into_iter().partition(is_waiting);
         self.pending = others;
-        for event in cancelled.iter().filter(|event| !event.undo) {
-            let action = &event.step.action;
-            if !matches!(action.fault(), Some(Fault::Stall(_))) {
-                let reason = "skipped, because its stall was cut short";
-                let when = self.failpoints.fired[&event.id].clone();
-                self.report_miss(&when, action, reason);
-            }
+        for event in cancelled.iter().filter(|event| !event.undo && !is_stall(event)) {
+            let when = self.failpoints.fired[&event.id].clone();
+            let wait = if when.delay.is_some() { "delay" } else { "stall" };
+            let reason = format!("skipped, because its {wait} was cut short");
+            self.report_miss(&when, &event.step.action, &reason);
         }
         self.release_stalls();
     }
@@ -173,4 +190,8 @@ impl ScenarioRun<'_> {
         }
         self.faults.record_miss(&what, reason, when.is_optional);
     }
+}
+
+fn is_stall(event: &TimelineEvent) -> bool {
+    matches!(event.step.action.fault(), Some(Fault::Stall(_)))
 }

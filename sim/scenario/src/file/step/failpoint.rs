@@ -35,6 +35,8 @@ pub struct Failpoint {
     pub within: Option<Duration>,
     /// How long the thread is blocked at the event before the action, while other threads run.
     pub stall: Option<Duration>,
+    /// The time from the event, or from the end of the stall, until the action.
+    pub delay: Option<Duration>,
     /// Whether the run can pass if the failpoint never fires.
     pub is_optional: bool,
 }
@@ -111,6 +113,9 @@ pub(super) struct RawFailpoint {
     /// Block the thread at the event, or withhold the message of a call, for this duration, and then
     /// perform the action. Default: no thread runs between the event and the action.
     stall: Option<Time>,
+    /// Perform the action this long after the event or the stall. The thread continues, or the message is
+    /// delivered, in the meantime. Default: no delay.
+    delay: Option<Time>,
     /// Allow the run to pass if the event does not occur. The step is then reported as ineffective.
     /// Default: `false`.
     optional: Option<bool>,
@@ -156,6 +161,11 @@ impl RawFailpoint {
             (StepAction::Fault(Fault::Stall(_), _), _) if self.stall.is_some() => {
                 Some(("the step sets `stall` twice", "remove `stall` from `when`"))
             }
+            _ if self.delay.is_some()
+                && (action.resets_call() || matches!(action.fault(), Some(Fault::Stall(_)))) =>
+            {
+                Some(("`stall` and `reset: call` cannot be delayed", "remove `delay`"))
+            }
             (_, None | Some(SyscallClass::Send)) if self.path.is_some() => {
                 Some(("`path` applies only to syscalls on files", "remove `path`"))
             }
@@ -193,6 +203,7 @@ impl RawFailpoint {
             nth: self.nth.map_or(1, |nth| nth.0),
             within: self.within.map(|time| time.0),
             stall: self.stall.map(|time| time.0),
+            delay: self.delay.map(|time| time.0),
             is_optional: self.optional.unwrap_or_default(),
         })
     }
@@ -234,6 +245,7 @@ impl From<&Failpoint> for RawFailpoint {
             r#in: failpoint.target.clone(),
             within: failpoint.within.map(Time),
             stall: failpoint.stall.map(Time),
+            delay: failpoint.delay.map(Time),
             optional: failpoint.is_optional.then_some(true),
         }
     }
@@ -296,6 +308,7 @@ mod tests {
                 &["before: response", "GET /a/{id}", "peer: b", "reset: call"],
             ),
             ("{when: {log: a, in: a, optional: true}, kill: self}", &["optional: true"]),
+            ("{when: {log: a, in: a, delay: 1s}, kill: self}", &["delay: 1s"]),
             ("{wipe: a}", &["wipe: a"]),
             ("{bit_flip: a}", &["bit_flip: a"]),
             ("{bit_flip: {target: a, count: 2}}", &["count: 2"]),
@@ -319,6 +332,7 @@ mod tests {
             ("{when: {before: request, after: sync, in: a}, kill: a}", "exactly one of"),
             ("{when: {before: respnse, in: a}, kill: a}", "did you mean `response`?"),
             ("{when: {before: commit, in: a}, kill: a}", "send, request, response"),
+            ("{when: {before: request, in: a, delay: 1s}, reset: call}", "cannot be delayed"),
             ("{stall: 1s}", "`stall` needs `when`"),
         ] {
             let errors = read(step).unwrap_err();
