@@ -107,7 +107,7 @@ impl Config {
         Self::resolve_in(Guest::from_command(&spec.args), directory, spec, cache)
     }
 
-    /// Resolves a guest defined in Rust code. Relative paths start at `directory`.
+    /// Resolves a guest that has no text in a file. Relative paths start at `directory`.
     pub(crate) fn resolve_in(
         guest: Guest,
         directory: &Path,

@@ -1,13 +1,9 @@
 //! Builder methods for defining a guest in a Rust test.
 
-use std::path::Path;
 use std::time::Duration;
 
-use squall_host::launch::ProgramLoader;
 use squall_units::Time;
 
-use crate::config::Config;
-use crate::mounts::cache::MountCache;
 use crate::settings::Guest;
 
 impl Guest {
@@ -58,14 +54,5 @@ impl Guest {
     pub fn user(mut self, user: &str) -> Self {
         self.user = Some(user.to_owned().into());
         self
-    }
-}
-
-impl From<Guest> for ProgramLoader {
-    fn from(guest: Guest) -> Self {
-        Self::from(move |spec: &squall_host::ProcessSpec| {
-            Config::resolve_in(guest.clone(), Path::new(""), spec, &MountCache::default())
-                .map(crate::program_from_config)
-        })
     }
 }

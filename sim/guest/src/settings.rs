@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use squall_units::{Bytes, Time};
 use squall_yaml::{Either, Located};
 
@@ -12,7 +12,7 @@ use squall_yaml::{Either, Located};
 pub(crate) type GuestSettings = Either<Vec<Located<String>>, Guest>;
 
 /// A locally installed program that runs unmodified in the simulation.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize, JsonSchema)]
 pub struct Guest {
     /// The program and its arguments.
     pub command: Vec<Located<String>>,

@@ -6,8 +6,9 @@ use std::{fmt, io};
 
 use squall_host::Diagnostics;
 pub use squall_record::TestReplay as Replay;
+use squall_record::calls::CallFault;
 use squall_record::untrusted::one_line;
-use squall_record::{Implementation, PlatformKind, RunRecord};
+use squall_record::{Implementation, Origin, PlatformKind, RunRecord, Verdict};
 use squall_report::replay::short_hash;
 use squall_report::text::{TextReport, Verbosity};
 use squall_testbed::Frontend;
@@ -56,6 +57,8 @@ pub struct Failed {
     pub operations: Option<Vec<Operation>>,
     /// Whether shrinking has changed the seed.
     pub(crate) has_other_seed: bool,
+    /// The fault that `faults` describes, with [`crate::Test::each_call`].
+    pub(crate) call: Option<CallFault>,
     /// The command that replays the run.
     pub replay: Replay,
     /// The HTML report, if it could be written. The record is next to it, with the extension `json`.
@@ -99,7 +102,10 @@ impl Failed {
         let reason =
             self.cause.as_ref().map_or_else(|it| Some(it.clone()), |it| it.summary.reason());
         let reason = one_line(&reason.or(self.mismatch.clone()).unwrap_or_default(), 200);
-        Stderr.print(&format!("{}: seed {} fails: {reason}; shrinking", self.test, self.seed));
+        let is_inconclusive =
+            self.cause.as_ref().is_ok_and(|it| it.summary.verdict == Verdict::Inconclusive);
+        let result = if is_inconclusive { "is inconclusive" } else { "fails" };
+        Stderr.print(&format!("{}: seed {} {result}: {reason}; shrinking", self.test, self.seed));
     }
 
     /// Renders the report as `squall run` prints it.
@@ -107,7 +113,9 @@ impl Failed {
         let mut text = TextReport::with_layout(Vec::new(), Verbosity::Normal, usize::MAX);
         match &self.cause {
             Ok(record) => {
-                text.record(record)?;
+                // The last line has the command of the test.
+                let origin = Origin { replay: None, ..record.origin.clone() };
+                text.record(&RunRecord { origin, ..record.clone() })?;
                 for service in emulators_with_unsupported_features(record) {
                     let code = format!("test.use_implementation({service:?}, \"image\");");
                     text.note("to run the real server", &format!("{code} // or \"installed\""))?;

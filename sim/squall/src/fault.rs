@@ -7,7 +7,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use squall_fault::Fault::{Link, PowerOff, Process, Reset, Scale};
+use squall_fault::Fault::{Link, PowerOff, Process, Reset, Scale, Stall};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkDelay, LinkFault};
 use squall_host::Diagnostics;
@@ -193,9 +193,12 @@ impl Fault {
         self
     }
 
-    /// Returns the time at which the fault ends.
+    /// Returns the time at which the fault ends, if its failpoint fires at once.
     pub(crate) fn end(&self) -> Duration {
-        self.step.at + self.step.duration.unwrap_or_default()
+        // The end of the scenario may end a stall.
+        let is_stall = matches!(self.step.action.fault(), Some(Stall(_)));
+        let delay = if is_stall { Duration::ZERO } else { self.step.action_delay() };
+        self.step.at + delay + self.step.duration.unwrap_or_default()
     }
 
     /// Returns the step for the clients of `scenario`.

@@ -1,16 +1,17 @@
 //! Saves the failure of a test as a finding, if a scenario file can express the test.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use squall_record::{Invocation, RunRecord, Selection};
 use squall_scenario::Scenario;
+use squall_scenario::file::relocate::rebase_path;
 use squall_scenario::file::write::write;
 use squall_sweep::SweepScenario;
 use squall_sweep::finding::save_run;
 use squall_testbed::{Frontend, PlannedRun, Testbed};
 
 use crate::run::TestOutput;
-use crate::{Test, output};
+use crate::{Test, output, program};
 
 impl Test {
     /// Returns the file next to which the findings of this test are, unless its system is defined in code.
@@ -33,10 +34,18 @@ impl Test {
             || !self.workloads.is_empty()
             || !self.checks.is_empty()
             || self.functions.is_some()
-            || self.operations.is_some();
+            || self.operations.is_some()
+            || !self.guests.values().all(|guest| program::is_portable(guest));
         let file = self.source().filter(|_| !has_code)?;
-        let scenario =
+        let mut scenario =
             Scenario { file: file.to_str()?.into(), ..Scenario::clone(&run.plan.scenario) };
+        let base = rebase_path(".", Path::new("Cargo.toml"), &file);
+        for (name, guest) in &self.guests {
+            scenario
+                .system
+                .implementations
+                .insert(name.clone(), program::to_use(guest, Path::new(&base)));
+        }
         // An invariant that is written in Rust has no name in a file.
         Scenario::read(scenario.file.clone(), &write(&scenario, "")).ok()?;
         run.plan = run.plan.with_reduced_scenario(scenario);

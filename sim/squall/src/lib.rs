@@ -1,6 +1,21 @@
-//! Deterministic simulation tests for your own Rust service. Several instances run in one process,
-//! with simulated packet loss, partitions, delays and host failures. Every failure can be replayed
-//! from its seed.
+//! Deterministic simulation tests for your own Rust service, with simulated packet loss, partitions,
+//! delays and host failures. Every failure can be replayed from its seed.
+//!
+//! An existing service runs unchanged as a [`Guest`], with the other containers of its Compose file:
+//!
+//! ```no_run
+//! use squall::invariant::SetInvariant;
+//! use squall::{Guest, Method, Test};
+//!
+//! let mut test = Test::compose("docker-compose.yml");
+//! test.program("api", Guest::new("target/debug/api")); // or `env!("CARGO_BIN_EXE_api")`
+//! test.client("writer", "http://api/orders/${id}").method(Method::POST, "").operation("add", "${id}");
+//! test.client("reader", "http://api/orders").rate(1).operation("read", "$[*]");
+//! test.invariant(SetInvariant::default());
+//! test.warm_start().each_call().run();
+//! ```
+//!
+//! Code that gets its sockets from a [`Host`] can instead be linked into the test, which is faster:
 //!
 //! ```
 //! use axum::{Router, routing::get};
@@ -37,7 +52,7 @@
 //! |---|---|
 //! | the system | [`Test::service`], [`Test::image`]; or [`Test::compose`], [`Test::from_file`] and [`Test::program`] |
 //! | the load | [`Test::client`] for HTTP load, [`Test::generate`] for checked operations, [`Test::workload`] for any code |
-//! | the faults | [`Test::fault`] with the constructors in [`fault`] |
+//! | the faults | [`Test::fault`] with the constructors in [`fault`]; or [`Test::each_call`] |
 //! | the expectations | [`Test::phase`], [`Test::invariant`], [`Test::check`] |
 //! | the seeds to run | [`Test::seeds`], [`Test::run`] |
 //! | random faults and operations | `strategies`, for proptest (feature `proptest`) |
@@ -59,8 +74,7 @@
 //! rustdocflags = ["--cfg", "tokio_unstable"]
 //! ```
 //!
-//! Your service must get its sockets from a [`Host`] instead of `tokio::net`. The book's page
-//! "Test Rust services with cargo test" shows the minimal change. Squall runs only on Linux.
+//! The book's page "Test a Rust service" has the complete setup. Squall runs only on Linux.
 //!
 //! | module | contents |
 //! |---|---|
@@ -70,6 +84,8 @@
 //! | `workload` | clients written in Rust, and their return values |
 //! | `generated`, `operation` | functions that perform the operations of a checker, and operations with a start time |
 //! | `plan` | converts a test to a testbed |
+//! | `program` | binaries and linked code that replace images |
+//! | `calls` | runs a test once for each fault of each call |
 //! | `images` | image lookup |
 //! | `budget` | generated faults |
 //! | `run` | runs a test for each seed |
@@ -86,6 +102,7 @@
 #![warn(missing_docs)]
 
 mod budget;
+mod calls;
 mod client;
 mod cores;
 pub mod failure;
@@ -97,6 +114,7 @@ mod operation;
 mod output;
 mod phase;
 mod plan;
+mod program;
 mod real;
 mod run;
 mod seeds;
@@ -117,6 +135,7 @@ pub use generated::{Call, CallError, Generated};
 pub use http::Method;
 pub use operation::Operation;
 pub use phase::Phase;
+pub use program::ProgramSource;
 pub use run::Run;
 pub use serde_json::json;
 pub use service::Service;

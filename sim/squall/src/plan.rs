@@ -1,6 +1,7 @@
 //! Converts a test to a testbed, and reports all of its errors together.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use squall_compose::ComposeProject;
 use squall_container::FileSource;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Selection;
+use squall_scenario::file::write::write;
 use squall_scenario::file::{Scenario, ScenarioStep};
 use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
 use squall_testbed::{OpenError, Project, Testbed};
@@ -22,6 +24,15 @@ use crate::{Test, images, phase};
 /// For a test without phases, the time that the scenario continues after the last fault and the recovery
 /// time of its invariants.
 const QUIET: Duration = Duration::from_secs(10);
+
+/// What the cases of a property test share.
+#[derive(Default)]
+pub(crate) struct Cases {
+    pub(crate) has_run: bool,
+    /// The testbeds that generate faults, by the text of their scenario and services. Opening one may run the
+    /// baseline.
+    generators: BTreeMap<String, Testbed>,
+}
 
 impl Test {
     /// Returns the programs and the images that the test can run.
@@ -45,16 +56,26 @@ impl Test {
     pub(crate) fn all_faults(
         &self,
         programs: &ProgramRegistry,
+        cases: &mut Cases,
     ) -> Result<Vec<(Origin, Fault)>, Failure> {
+        // The baseline has the operations of its seed, which are the same for all cases.
+        let test = Self { operations: None, ..self.clone() };
         let mut faults = self.faults.clone();
         for schedule in &self.schedules {
             let has_expectations = self.scenario.phases.iter().any(|it| !it.expect.is_empty());
-            let (mut scenario, problems) = self.scenario(&[]);
+            let (mut scenario, problems) = test.scenario(&[]);
             scenario.phases = vec![schedule.phase(has_expectations)?];
-            // Opening the testbed may run the baseline.
-            let _permit = Permit::acquire(0);
-            let testbed = self.open(programs, scenario, problems, true)?;
-            let (generated, notes) = (generated_faults(&testbed, schedule.seed), testbed.notes());
+
+            let key = format!("{:?} {:?} {}", self.directory, self.services, write(&scenario, ""));
+            let testbed = match cases.generators.entry(key) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => {
+                    let _permit = Permit::acquire(0);
+                    entry.insert(test.open(programs, scenario, problems, true)?)
+                }
+            };
+
+            let (generated, notes) = (generated_faults(testbed, schedule.seed), testbed.notes());
             if generated.is_empty() && !notes.is_empty() {
                 return Err(Failure::Input(Diagnostic::new(notes.join("\n")).into()));
             }

@@ -4,11 +4,12 @@
 //! does in statement names. A second run in the same process would differ from the first.
 
 use std::io::Write;
-use std::ops::{ControlFlow, Range};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::calls::CallFault;
 use squall_record::untrusted::printable;
 use squall_record::{Invariant, RunRecord, Summary, Verdict};
 use squall_sweep::{Ended, Executor, add_traces};
@@ -17,10 +18,10 @@ use squall_testbed::{Frontend, PlannedRun, Testbed};
 
 use crate::cores::Permit;
 use crate::failure::{Failed, Failure, Replay};
-use crate::plan::generated_faults;
+use crate::plan::{Cases, generated_faults};
 use crate::seeds::SeedSource;
 use crate::workload::{Workload, WorkloadSlot, WorkloadValue};
-use crate::{Fault, Test, output, real, seeds};
+use crate::{Fault, Test, calls, output, real, seeds};
 
 /// A user check that panics on failure.
 pub(crate) type RunCheck = Arc<dyn Fn(&Run) + Send + Sync>;
@@ -36,6 +37,29 @@ pub struct Run {
     /// after all checks.
     pub record: RunRecord,
     values: Vec<WorkloadValue>,
+}
+
+/// One run of a test.
+#[derive(Clone)]
+pub(crate) struct Job {
+    pub(crate) seed: u64,
+    /// The only fault of the run, with [`Test::each_call`].
+    pub(crate) call: Option<CallFault>,
+}
+
+impl From<u64> for Job {
+    fn from(seed: u64) -> Self {
+        Self { seed, call: None }
+    }
+}
+
+impl Job {
+    fn plan(&self, testbed: &Testbed) -> Result<PlannedRun, Diagnostics> {
+        match &self.call {
+            Some(fault) => testbed.with_call_fault(fault.clone()).plan(Some(self.seed)),
+            None => testbed.plan(Some(self.seed)),
+        }
+    }
 }
 
 impl Run {
@@ -61,9 +85,10 @@ impl Test {
     /// such seed, with a reduced set of faults that still causes it.
     #[track_caller]
     pub fn run(&self) {
-        let Err(failure) = self.run_seeds(true) else { return };
+        let Err(failure) = self.run_seeds(&mut Cases::default()) else { return };
         if let Failure::Seed(failed) = &failure
             && failed.is_simulated()
+            && failed.call.is_none()
         {
             failed.print_summary();
         }
@@ -81,28 +106,38 @@ impl Test {
     /// - [`Failure::NoSupportedFault`] if a real platform supports none of the generated faults.
     /// - [`Failure::Seed`] with the details of the lowest failing seed.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        self.run_seeds(true).map_err(|failure| self.explain(failure, false, false))
+        self.run_seeds(&mut Cases::default()).map_err(|failure| self.explain(failure, false, false))
     }
 
-    /// `is_first` is false for the further cases of a property test.
-    pub(crate) fn run_seeds(&self, is_first: bool) -> Result<RunRecord, Failure> {
+    pub(crate) fn run_seeds(&self, cases: &mut Cases) -> Result<RunRecord, Failure> {
         self.serve_if_in_container();
         let env = |key: &str| std::env::var(key).ok();
         let platform = real::platform().map_err(Diagnostics::from)?;
-        if platform.is_some() && is_first {
+        if platform.is_some() && !std::mem::replace(&mut cases.has_run, true) {
             self.check_first_programs()?;
         }
+        if platform.is_some() && self.fails_each_call {
+            let error = Diagnostic::new("`each_call` needs the simulation");
+            return Err(
+                Diagnostics::from(error.help("omit this test with `-- --skip NAME`")).into()
+            );
+        }
+
         let default =
             if platform.is_some() { self.seeds.start.range() } else { self.seeds.clone() };
         let seeds = seeds::select(default, env).map_err(Diagnostics::from)?;
         let programs = self.registry()?;
-        let faults = self.all_faults(&programs)?;
-        let testbed = self.testbed(&programs, &faults, true)?;
+        let faults =
+            if self.fails_each_call { Vec::new() } else { self.all_faults(&programs, cases)? };
+        let testbed = self.testbed(&programs, &faults, !self.fails_each_call)?;
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
+
         let mut result = match &platform {
             Some(platform) => self.run_on_platform(platform, &programs, &testbed, &faults, seeds),
-            None => self.run_in_parallel(&testbed, &faults, seeds),
+            None if self.fails_each_call => self.run_each_call(&testbed),
+            None => self.run_in_parallel(&testbed, &faults, seeds.map(Job::from)),
         };
+
         let record = match &result {
             Ok(record) => Some(record),
             Err(Failure::Seed(failed)) => failed.cause.as_ref().ok(),
@@ -126,17 +161,19 @@ impl Test {
         let Failure::Seed(mut failed) = failure else { return failure };
         let Ok(programs) = self.registry() else { return Failure::Seed(failed) };
         let is_simulated = failed.is_simulated();
-        if shrinks && is_simulated {
+        if shrinks && is_simulated && failed.call.is_none() {
             failed = self.shrink(&programs, failed);
         }
-        let faults = Vec::from_iter(failed.faults.iter().map(|it| self.locate(it.clone())));
+        let job = Job { seed: failed.seed, call: failed.call.clone() };
+        let faults = failed.faults.iter().filter(|_| job.call.is_none());
+        let faults = Vec::from_iter(faults.map(|it| self.locate(it.clone())));
         let test = Self { operations: failed.operations.clone(), ..self.clone() };
         let Ok(record) = &mut failed.cause else { return Failure::Seed(failed) };
         record.origin.test = Some(failed.replay.clone());
 
         if is_simulated
             && let Ok(testbed) = test.testbed(&programs, &faults, false)
-            && let Ok(run) = testbed.plan(Some(failed.seed))
+            && let Ok(run) = job.plan(&testbed)
         {
             add_traces(&executor(), &run, record, &[]);
             if saves_finding {
@@ -147,22 +184,27 @@ impl Test {
         Failure::Seed(failed)
     }
 
-    /// Runs each seed in a child process. Returns the failure of the lowest seed, or else the record of the
+    /// Runs each job in a child process. Returns the failure of the first, or else the record of the
     /// last one, so the result does not depend on the number of cores.
     pub(crate) fn run_in_parallel(
         &self,
         testbed: &Testbed,
         faults: &[(Origin, Fault)],
-        seeds: Range<u64>,
+        jobs: impl Iterator<Item = Job>,
     ) -> Result<RunRecord, Failure> {
         let executor = executor();
-        let mut pool = executor.pool(|seed: &u64, _| self.run_in_process(testbed, *seed));
+        let mut pool = executor.pool(|job: &Job, _| self.run_in_process(testbed, job));
         let mut result = Err(Failure::Input(Diagnostic::new("no seed was run").into()));
 
-        testbed.plan(Some(seeds.start))?;
-        let stopped = pool.for_each(seeds, |Ended { job: seed, outcome, .. }| {
+        let mut jobs = jobs.peekable();
+        jobs.peek().map(|job| job.plan(testbed)).transpose()?;
+        let stopped = pool.for_each(jobs, |Ended { job: Job { seed, call }, outcome, .. }| {
             let cause = outcome.value().flatten().map_err(|it| testbed.base().secrets.masked(&it));
             result = self.evaluate(with_generated(faults, testbed, seed), seed, cause);
+            if let Err(Failure::Seed(failed)) = &mut result {
+                failed.faults.extend(call.iter().filter_map(|it| calls::to_fault(testbed, it)));
+                failed.call = call;
+            }
             if result.is_err() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         stopped.map_err(|stop| Diagnostics::from(Diagnostic::new(stop.to_string())))?;
@@ -184,13 +226,15 @@ impl Test {
                 test: self.scenario.name.clone(),
                 seed,
                 cause,
-                mismatch: mismatch.filter(|_| self.scenario.verdict != Verdict::Passed),
+                mismatch: mismatch
+                    .filter(|it| !it.is_empty() && self.scenario.verdict != Verdict::Passed),
                 faults,
                 operations: self.operations.clone(),
                 replay: Replay::default(),
                 report: None,
                 finding: None,
                 has_other_seed: false,
+                call: None,
             }))),
         }
     }
@@ -199,7 +243,7 @@ impl Test {
     /// scenario file expects something else for this seed.
     fn mismatch(&self, summary: &Summary) -> Option<String> {
         let is_declared = self.scenario.seed.is_none_or(|seed| seed == summary.seed);
-        if is_declared {
+        if is_declared && !self.fails_each_call {
             self.scenario.expected_mismatch(summary)
         } else {
             (summary.verdict != Verdict::Passed).then(String::new)
@@ -207,8 +251,8 @@ impl Test {
     }
 
     /// Runs one seed in the current process and evaluates the checks.
-    fn run_in_process(&self, testbed: &Testbed, seed: u64) -> Result<RunRecord, String> {
-        let mut run = testbed.plan(Some(seed)).map_err(|errors| errors.to_string())?;
+    fn run_in_process(&self, testbed: &Testbed, job: &Job) -> Result<RunRecord, String> {
+        let mut run = job.plan(testbed).map_err(|errors| errors.to_string())?;
         enter_namespace(&run);
         let check = self.attach_workloads(&mut run);
         run.simulate_and_check(check).map_err(|error| chain(&error))

@@ -9,6 +9,7 @@ use squall_record::Signature;
 use squall_scenario::ProgramRegistry;
 
 use crate::failure::{Failed, Failure};
+use crate::run::Job;
 use crate::seeds::SeedSource;
 use crate::{Fault, Operation, Test};
 
@@ -81,7 +82,8 @@ impl Test {
         signature: &Signature,
     ) -> Option<Box<Failed>> {
         let faults = Vec::from_iter(faults.into_iter().map(|fault| self.locate(fault)));
-        match self.run_in_parallel(&self.testbed(programs, &faults, false).ok()?, &faults, seeds) {
+        let testbed = self.testbed(programs, &faults, false).ok()?;
+        match self.run_in_parallel(&testbed, &faults, seeds.map(Job::from)) {
             Err(Failure::Seed(failed)) if signatures(&failed).contains(signature) => Some(failed),
             _ => None,
         }

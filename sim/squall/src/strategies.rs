@@ -19,7 +19,7 @@
 
 mod load;
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -28,6 +28,7 @@ use proptest::test_runner::{Config, FileFailurePersistence, RngSeed, TestCaseErr
 pub use crate::Budget;
 pub use load::{load, pace};
 
+use crate::plan::Cases;
 use crate::{Diagnostic, Failure, FaultSchedule, Generator, Operation, Test, output};
 
 /// Generates fault schedules within `budget`, for [`Test::faults`]. [`for_all`] and [`Test::run`] remove
@@ -100,14 +101,14 @@ fn check_all<S: Strategy>(
     let smallest = RefCell::new(None::<(Test, Failure)>);
     // A real run cannot be repeated, so it cannot be shrunk.
     let is_fatal = |failure: &Failure| !matches!(failure, Failure::Seed(it) if !it.is_unsupported() && it.is_simulated());
-    let is_first = Cell::new(true);
+    let cases = RefCell::new(Cases::default());
     let result = TestRunner::new(config).run(&strategy, |value| {
         let mut smallest = smallest.borrow_mut();
         if smallest.as_ref().is_some_and(|(_, failure)| is_fatal(failure)) {
             return Ok(());
         }
         let test = test(value);
-        match test.run_seeds(is_first.replace(false)) {
+        match test.run_seeds(&mut cases.borrow_mut()) {
             Ok(_) => Ok(()),
             Err(failure @ Failure::NoSupportedFault) => {
                 Err(TestCaseError::reject(failure.to_string()))

@@ -4,8 +4,7 @@
 //! Errors are stored with the source line that caused them, and reported together when the test
 //! runs. Out of scope: running (`run`).
 
-use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::ops::Range;
 use std::panic::Location;
@@ -35,6 +34,7 @@ use crate::fault::Fault;
 use crate::generated::Functions;
 use crate::operation::Operation;
 use crate::phase::{self, Phase};
+use crate::program::{self, ProgramSource};
 use crate::run::{Run, RunCheck};
 use crate::seeds::{self, SeedSource};
 use crate::service::{self, Service};
@@ -56,9 +56,10 @@ pub struct Test {
     /// defined by `services`.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) services: Vec<compose::ComposeService>,
+    /// The linked programs.
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
-    /// The names of the programs that are guests.
-    pub(crate) guests: BTreeSet<String>,
+    pub(crate) guests: BTreeMap<String, Located<Guest>>,
+    pub(crate) fails_each_call: bool,
     pub(crate) faults: Vec<(Origin, Fault)>,
     pub(crate) schedules: Vec<FaultSchedule>,
     pub(crate) duration: Option<Duration>,
@@ -193,7 +194,8 @@ impl Test {
             directory: None,
             services: Vec::new(),
             programs: BTreeMap::new(),
-            guests: BTreeSet::new(),
+            guests: BTreeMap::new(),
+            fails_each_call: false,
             faults: Vec::new(),
             schedules: Vec::new(),
             duration: None,
@@ -231,16 +233,39 @@ impl Test {
         self
     }
 
-    /// Registers the program for a service or image of the Compose file, or for a name in the
-    /// scenario's `use`. `load` either reads arguments, environment and files as the
-    /// service's `main` does, or is a [`Guest`]: an unmodified program on the local
-    /// machine.
+    /// Sets the program of a service or image of the Compose file: a [`Guest`], or a function that returns
+    /// linked code. `name` can also be one that the scenario's `use` has for linked code.
     #[track_caller]
-    pub fn program(&mut self, name: &str, load: impl Into<ProgramLoader> + Any) -> &mut Self {
-        if (&load as &dyn Any).is::<Guest>() {
-            self.guests.insert(name.to_owned());
+    pub fn program(&mut self, name: &str, source: impl Into<ProgramSource>) -> &mut Self {
+        let implementations = &mut self.scenario.system.implementations;
+        self.programs.remove(name);
+        if self.guests.remove(name).is_some() {
+            implementations.remove(name);
         }
-        self.programs.insert(name.to_owned(), (here(), load.into()));
+
+        match source.into() {
+            ProgramSource::Linked(loader) => {
+                drop(self.programs.insert(name.to_owned(), (here(), loader)))
+            }
+            ProgramSource::Guest(guest) => {
+                let guest = located(*guest);
+                let value = program::to_use(&guest, &program::package_directory());
+                implementations.insert(name.to_owned(), value);
+                // The target directory can be outside the project.
+                let executable = program::executable(&guest);
+                self.permissions
+                    .paths
+                    .extend(executable.as_deref().and_then(Path::parent).map(Path::to_owned));
+                self.guests.insert(name.to_owned(), guest);
+            }
+        }
+        self
+    }
+
+    /// Starts each run from the files of a first start, which are cached, like `start: warm` in a
+    /// scenario. A database is then initialized only once, and that first start has no faults.
+    pub fn warm_start(&mut self) -> &mut Self {
+        self.scenario.system.start = StartMode::Warm;
         self
     }
 
@@ -248,6 +273,7 @@ impl Test {
     /// `installed`, `emulator`, `stub`, `skipped` or a program.
     #[track_caller]
     pub fn use_implementation(&mut self, name: &str, implementation: &str) -> &mut Self {
+        self.guests.remove(name);
         let program = file::ScenarioProgram::named(here().line, implementation);
         self.scenario.system.implementations.insert(name.to_owned(), program);
         self
@@ -336,6 +362,14 @@ impl Test {
     #[track_caller]
     pub fn faults(&mut self, faults: impl Faults) -> &mut Self {
         faults.add_to(self);
+        self
+    }
+
+    /// Makes each distinct call between services fail in each of five ways, like `squall sweep
+    /// --each-call=network`. Each run has one of these faults and the seed 0. The test's own faults, seeds and
+    /// expectations of phases are ignored, so invariants and checks decide the result.
+    pub fn each_call(&mut self) -> &mut Self {
+        self.fails_each_call = true;
         self
     }
 

@@ -2,23 +2,49 @@
 //!
 //! A program may be a closure, so only the test executable has it. The image is therefore that executable
 //! with its shared libraries. A container runs the same test, which starts one program in place of a run.
+//! The image also has the binaries of the guests, and their working directories.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::path::Path;
 
+use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_scenario::{ImageReplacement, PlannedSystem, ScenarioPlan};
 use squall_service::process;
 
-use crate::{Test, output};
+use crate::{Guest, Test, output, program};
 
 /// The first arguments after `--`. libtest treats all of those as filters, which match no test.
 const SERVE: &str = "squall-serve";
 const EXEC: &str = "squall-exec";
 
-/// Imports the executable `$1` and its libraries as the image `$2`.
+/// Imports the executables and directories that follow the name of the image. A target directory has a
+/// `CACHEDIR.TAG`, and is omitted.
 const IMPORT: &str = r#"
-docker image rm "$2" >/dev/null 2>&1 # an interrupted test leaves its image
-ldd "$1" | sed -n 's|^[^/]*\(/.*\) (0x.*|\1|p' | tar --create --dereference --files-from - "$1" | docker import - "$2""#;
+image=$1; shift
+docker image rm "$image" >/dev/null 2>&1 || true # an interrupted test leaves its image
+root=$(mktemp -d)
+trap 'rm -rf "$root"' EXIT
+chmod 755 "$root"
+mkdir --mode 1777 "$root/tmp"
+for path; do
+    if [ -d "$path" ]; then
+        # Status 1 is for a file that has changed, or a dangling symlink.
+        { tar --create --dereference --ignore-failed-read --exclude-vcs --exclude-caches-all "$path" || [ $? = 1 ]; } |
+            tar --extract --directory "$root"
+    elif [ -f "$path" ]; then
+        { echo "$path"; { ldd "$path" 2>/dev/null || true; } | sed -n 's|^[^/]*\(/.*\) (0x.*|\1|p'; } |
+            tar --create --dereference --files-from - | tar --extract --directory "$root"
+    fi
+done
+tar --create --directory "$root" . | docker import - "$image""#;
+
+/// Starts a guest in its working directory and with its variables.
+const ENV: &str = "/usr/bin/env";
+
+/// A TLS client may not start without them.
+const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// An image that is removed on drop.
 pub(super) struct TestImage {
@@ -39,25 +65,37 @@ impl TestImage {
         let start = [&path, "--exact", &name, "--include-ignored", "--nocapture", "--quiet", "--"];
         let command =
             |words: &[&str]| Vec::from_iter(start.iter().chain(words).map(ToString::to_string));
+
         let mut replacements = Vec::new();
-        for (unit, container, program, args) in containers(plan) {
-            // A guest is an unmodified program, so it runs from its own image.
-            if test.programs.contains_key(program) && !test.guests.contains(program) {
-                replacements.push(ImageReplacement {
-                    unit: unit.to_owned(),
-                    container: container.to_owned(),
-                    image: image.clone(),
-                    command: [command(&[SERVE, program]), args.to_vec()].concat(),
-                    exec: command(&[EXEC]),
-                });
-            }
+        let mut paths = BTreeSet::from([path.clone()]);
+        for Container { unit, name, program, args, settings } in containers(plan) {
+            let command_line = if test.programs.contains_key(program) {
+                [command(&[SERVE, program]), args.to_vec()].concat()
+            } else if let Some((guest, executable)) = test.binary(settings) {
+                let directory = canonical(&program::directory(guest));
+                paths.extend([&directory, ENV, CERTIFICATES, &executable].map(str::to_owned));
+
+                let mut words = vec![ENV.to_owned(), format!("--chdir={directory}")];
+                words.extend(guest.env.iter().map(|(name, value)| format!("{name}={value}")));
+                words.push(executable);
+                words.extend(guest.command[1..].iter().map(|it| it.value.clone()));
+                words
+            } else {
+                continue;
+            };
+            replacements.push(ImageReplacement {
+                unit: unit.to_owned(),
+                container: name.to_owned(),
+                image: image.clone(),
+                command: command_line,
+                exec: command(&[EXEC]),
+            });
         }
+
         if !replacements.is_empty() {
-            squall_subprocess::run(
-                &["bash", "-o", "pipefail", "-c", IMPORT, "import", &path, &image],
-                "",
-            )
-            .map_err(|it| error(it.reason))?;
+            let mut words = vec!["bash", "-eo", "pipefail", "-c", IMPORT, "import", &image];
+            words.extend(paths.iter().map(String::as_str));
+            squall_subprocess::run(&words, "").map_err(|it| error(it.reason))?;
         }
         Ok(Self { replacements })
     }
@@ -73,6 +111,16 @@ impl Drop for TestImage {
 }
 
 impl Test {
+    /// Returns the guest that has the `settings` of a container, and its executable. A program from `PATH`,
+    /// such as an interpreter, runs from the container's own image.
+    fn binary(&self, settings: Option<&SourceFile>) -> Option<(&Guest, String)> {
+        let (_, guest) = self.guests.iter().find(|(name, _)| {
+            let own = self.scenario.system.implementations[*name].settings.as_ref();
+            own.zip(settings).is_some_and(|(own, it)| squall_yaml::excerpt(own) == *it.content)
+        })?;
+        Some((guest, canonical(&program::executable(guest)?)))
+    }
+
     /// Fails if this test function has already run a test with programs, because containers would use those.
     pub(crate) fn check_first_programs(&self) -> Result<(), Diagnostics> {
         thread_local! {
@@ -111,20 +159,41 @@ impl Test {
     }
 }
 
-/// Returns the unit, the name within a pod, the program and the arguments of each container.
-fn containers(plan: &ScenarioPlan) -> Vec<(&str, &str, &str, &[String])> {
+/// Resolves `..`, which `tar` would remove together with what precedes it.
+fn canonical(path: &Path) -> String {
+    path.canonicalize().as_deref().unwrap_or(path).display().to_string()
+}
+
+struct Container<'a> {
+    unit: &'a str,
+    /// The name within a pod.
+    name: &'a str,
+    program: &'a str,
+    args: &'a [String],
+    settings: Option<&'a SourceFile>,
+}
+
+fn containers(plan: &ScenarioPlan) -> Vec<Container<'_>> {
     match &plan.cluster {
         PlannedSystem::Compose(system) => {
-            let services = system.services.iter();
-            services
-                .map(|it| (&*it.name, "", it.implementation.program(), &*it.launch.args))
-                .collect()
+            let all = system.services.iter().map(|it| Container {
+                unit: &it.name,
+                name: "",
+                program: it.implementation.program(),
+                args: &it.launch.args,
+                settings: it.launch.settings.as_ref(),
+            });
+            all.collect()
         }
         PlannedSystem::Kubernetes(system, _) => {
             let all = system.workloads.iter().flat_map(|workload| {
-                let containers = workload.template.all_containers();
-                containers
-                    .map(|it| (&*workload.name, &*it.name, it.implementation.program(), &*it.args))
+                workload.template.all_containers().map(|it| Container {
+                    unit: &workload.name,
+                    name: &it.name,
+                    program: it.implementation.program(),
+                    args: &it.args,
+                    settings: it.settings.as_ref(),
+                })
             });
             all.collect()
         }

@@ -1,6 +1,7 @@
 //! Integration tests of the Rust test API and its failure output.
 #![allow(clippy::unwrap_used)]
 
+mod calls;
 mod clients;
 mod files;
 mod generated;
