@@ -14,17 +14,25 @@ fn rust_example_of_the_readme_is_a_test() {
 
 #[test]
 fn rust_tutorial_shows_the_files_of_the_examples() {
-    let page = read("docs/src/library.md");
-    for (file, start) in [
-        ("ledger/src/lib.rs", "// src/lib.rs\n"),
-        ("ledger/docker-compose.yml", "# docker-compose.yml\n"),
-        ("ledger/init.sql", "-- init.sql\n"),
-        ("ledger/nginx.conf", "# nginx.conf\n"),
-        ("ledger/tests/it/first.rs", "// tests/first.rs\n"),
-        ("ledger/tests/it/generated.rs", "use squall_clients::reqwest::Client;\n"),
-        ("election/tests/it/main.rs", "```rust\nfn election("),
+    let (binary, linked) = (read("docs/src/library.md"), read("docs/src/linked.md"));
+    for (page, file, start) in [
+        (&binary, "orders/src/main.rs", "// src/main.rs\n"),
+        (&binary, "orders/init.sql", "-- init.sql\n"),
+        (&binary, "orders/docker-compose.yml", "# docker-compose.yml\n"),
+        (&binary, "orders/tests/it/faults.rs", "// tests/faults.rs\n"),
+        (&linked, "ledger/src/lib.rs", "// src/lib.rs\n"),
+        (&linked, "ledger/docker-compose.yml", "# docker-compose.yml\n"),
+        (&linked, "ledger/init.sql", "-- init.sql\n"),
+        (&linked, "ledger/nginx.conf", "# nginx.conf\n"),
+        (&linked, "ledger/tests/it/first.rs", "// tests/first.rs\n"),
+        (&linked, "ledger/tests/it/generated.rs", "use squall_clients::reqwest::Client;\n"),
+        (&linked, "election/tests/it/main.rs", "```rust\nfn election("),
     ] {
-        let (block, _) = page.split_once(start).unwrap().1.split_once("```").unwrap();
+        let (mut block, _) = page.split_once(start).unwrap().1.split_once("```").unwrap();
+        if file.starts_with("orders") {
+            // The tests of the example use an installed PostgreSQL.
+            block = block.split("#[test]").next().unwrap();
+        }
         assert!(read(&format!("examples/rust/{file}")).contains(block), "{file} differs");
     }
 }

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Builds the crate from the book's Rust tutorial outside the workspace, and runs its tests.
+"""Builds the crates from the book's two Rust tutorials outside the workspace, and runs their tests.
 
-The crate depends on this repository's HEAD as a git dependency and has no lock file, so it gets the newest version of
-every dependency. It is tested with the newest tokio and with the oldest that Squall allows. With each, the tests must
-pass, and must fail once a bug is injected. Finally, the self-test must report a tokio whose wakeup counter is broken.
+They depend on this repository's HEAD as a git dependency and have no lock file, so they get the newest version of
+every dependency. The first must resolve beside common database libraries, find its bug, and pass with the fix. The
+linked one is tested with the newest tokio and with the oldest that Squall allows. With each, the tests must pass, and
+must fail once a bug is injected. Finally, the self-test must report a tokio whose wakeup counter is broken.
 
 Set CARGO_TARGET_DIR to reuse a build.
 """
@@ -19,7 +20,7 @@ import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/src/library.md"
+BOOK = ROOT / "docs/src"
 # A code block whose first line is a comment with a file name.
 FILE = re.compile(r"^```\w+\n((?:#|//|--) ([\w./-]+)\n.*?)^```", re.M | re.S)
 
@@ -45,6 +46,29 @@ def resolved_tokio():
     return next(package for package in packages if package["name"] == "tokio")
 
 
+def write_files(page, directory):
+    directory.mkdir()
+    os.chdir(directory)
+    for text, name in FILE.findall((BOOK / page).read_text()):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).write_text(text.replace("SQUALL_URL", ROOT.as_uri()))
+
+
+def test_binary():
+    manifest = Path("Cargo.toml")
+    original = manifest.read_text()
+    for library in ['sqlx = "0.7"', 'sea-orm = { version = "1", features = ["sqlx-postgres"] }']:
+        manifest.write_text(re.sub(r"^sqlx = .*", library, original, flags=re.M))
+        cargo("generate-lockfile")
+    manifest.write_text(original)
+    Path("Cargo.lock").unlink()
+
+    replace(Path("docker-compose.yml"), "image: postgres:15", "image: postgres:15\n    x-squall: {use: installed}")
+    cargo("test", succeeds=False, prints=["orders_survive_a_partition ... ok", "duplicated", "test.fault(step("])
+    replace(Path("src/main.rs"), 'var_os("FIXED").is_none()', 'var_os("FIXED").is_some()')
+    cargo("test")
+
+
 def test_with_and_without_bug():
     print("tokio", resolved_tokio()["version"])
     cargo("test", prints=["balances_sum_to_zero ... ok", "generated_faults ... ok"])
@@ -65,12 +89,13 @@ def test_broken_wakeups():
 
 
 with tempfile.TemporaryDirectory() as directory:
-    os.chdir(directory)
-    # These settings only shorten the three builds.
+    # These settings only shorten the builds.
     os.environ.update(CARGO_INCREMENTAL="0", CARGO_PROFILE_DEV_DEBUG="false")
-    for text, name in FILE.findall(PAGE.read_text()):
-        Path(name).parent.mkdir(exist_ok=True)
-        Path(name).write_text(text.replace("SQUALL_URL", ROOT.as_uri()))
+    write_files("library.md", Path(directory, "orders"))
+    test_binary()
+
+    write_files("linked.md", Path(directory, "ledger"))
+    shutil.copytree(Path(directory, "orders/.cargo"), ".cargo")
     test_with_and_without_bug()
     oldest = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["dependencies"]["tokio"]["version"]
     cargo("update", "tokio", "--precise", oldest)

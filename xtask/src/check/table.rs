@@ -451,8 +451,8 @@ pub(super) const CHECKS: &[Check] = &[
         name: "outside-workspace",
         summary: "The book's Rust tutorial, the fuzz targets and all documentation examples build",
         tier: Tier::Release,
-        needs: &[&[Debian("git", "git"), Debian("c++", "g++"), PYTHON]],
-        timeout: Duration::from_hours(1),
+        needs: &[&[Debian("git", "git"), Debian("c++", "g++"), POSTGRES, PYTHON]],
+        timeout: Duration::from_hours(2),
         command: "
             tests/real/outside-crate.py
             cargo check --manifest-path fuzz/Cargo.toml

@@ -2,3 +2,4 @@
 
 mod first;
 mod generated;
+mod locks;

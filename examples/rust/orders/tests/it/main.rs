@@ -1,4 +1,4 @@
-//! Tests the service's behaviour when its database or its upstream service fails.
+//! Tests the service's behaviour when the calls to its database fail.
 
 // This harness only skips the test on machines that cannot run guests. Squall does not require it.
 #[macro_use]
