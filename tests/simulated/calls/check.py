@@ -34,7 +34,7 @@ def check(directory, case):
     shutil.copytree(Path(__file__).parent, directory)
     status, summary, others = sweep(directory, case, "--shrink")
     assert status == 1
-    assert others == {(CASES[case], fault, "failed") for fault in ["response-lost", "callee-killed"]}
+    assert others == {(CASES[case], fault, "failed") for fault in ["response-lost", "callee-killed", "late-then-killed"]}
     [finding] = summary["findings"]
     assert subprocess.run([SQUALL, "run", finding["file"], "--quiet"], cwd=directory).returncode == 1
 
