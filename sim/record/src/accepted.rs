@@ -54,7 +54,7 @@ fn reports_only_failed_tests(result: &Invariant) -> bool {
 impl fmt::Display for AcceptedFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let check = self.check.to_string();
-        let check = crate::describe_check(&check);
+        let check = crate::describe_invariant(&check);
         write!(f, "known: {check}: failed, which {} accepts: {}", self.file, self.reason)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::summary::Summary;
+use crate::summary::{Invariant, Summary};
 use serde::{Deserialize, Serialize};
 
 /// An expectation or invariant that failed.
@@ -58,9 +58,16 @@ impl FailedCheck {
     }
 }
 
-/// Returns the name of a check for a report. A default scenario has the checker `set`, which its user never named.
-pub fn describe_check(name: &str) -> &str {
+/// Returns the name of an invariant for a report. A default scenario has the checker `set`, which its user never named.
+pub fn describe_invariant(name: &str) -> &str {
     if name == "set" { "no write is lost or duplicated" } else { name }
+}
+
+impl Invariant {
+    /// Returns the name of the check for a report. A property has the name that its author gave it.
+    pub fn title(&self) -> &str {
+        if self.property.is_none() { describe_invariant(&self.name) } else { &self.name }
+    }
 }
 
 impl fmt::Display for FailedCheck {

@@ -44,7 +44,7 @@ impl RunRecord {
 
     /// Returns when a request of a phase first failed, or else the end of the phase.
     fn phase_failure_us(&self, phase: &Phase) -> u64 {
-        let failed = self.phase_requests(phase).into_iter().filter(|(_, one)| !one.is_ok());
+        let failed = self.phase_requests(phase).into_iter().filter(|(_, one)| one.has_failed());
         failed.map(|(_, one)| one.ended_us()).min().unwrap_or(phase.to_ms * 1000)
     }
 }

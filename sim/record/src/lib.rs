@@ -101,7 +101,7 @@ pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
 pub use experiment::{Experiment, ExperimentSet};
-pub use failed_check::{FailedCheck, describe_check};
+pub use failed_check::{FailedCheck, describe_invariant};
 pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
 pub use leader::{FailoverCounts, Leader};

@@ -73,6 +73,11 @@ impl RequestRecord {
         matches!(self.outcome, HttpResult::Status(200..=399) | HttpResult::Reported(Outcome::Ok))
     }
 
+    /// Returns true if a report lists this request as failed. A 404 after the last page completes a successful read.
+    pub fn has_failed(&self) -> bool {
+        !self.is_ok() && self.operation.as_ref().is_none_or(|it| it.outcome != Outcome::Ok)
+    }
+
     /// Returns true if a program reported this operation. Squall did not send it, and cannot trace it.
     pub fn is_reported(&self) -> bool {
         matches!(self.outcome, HttpResult::Reported(_))

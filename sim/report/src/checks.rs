@@ -19,6 +19,13 @@ pub(crate) struct CheckRow<'a> {
     pub(crate) invariant: Option<&'a Invariant>,
 }
 
+impl CheckRow<'_> {
+    /// Returns the name of the check for people. Programs identify it by `what`.
+    pub(crate) fn title(&self) -> &str {
+        self.invariant.map_or(self.what, Invariant::title)
+    }
+}
+
 /// Returns the label of a check's result.
 pub(crate) fn result_label(passed: Option<bool>) -> &'static str {
     match passed {

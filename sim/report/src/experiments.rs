@@ -35,11 +35,11 @@ pub(crate) fn detail(experiment: &Experiment) -> String {
                 .has_slow_request()
                 .then(|| format!("requests wait up to {}", tenths(*latency_max_us)));
             let until = match recovery_us {
-                50_000.. => format!("until {} after the fault ends", tenths(*recovery_us)),
-                _ => "only during the fault".to_owned(),
+                50_000.. => format!(", until {} after the fault ends", tenths(*recovery_us)),
+                _ => String::new(),
             };
             let failures =
-                (*errors > 0).then(|| format!("{errors} of {requests} requests fail, {until}"));
+                (*errors > 0).then(|| format!("{errors} of {requests} requests fail{until}"));
             Vec::from_iter(failures.into_iter().chain(waits)).join("; ")
         }
     }

@@ -71,7 +71,7 @@ impl<'a> Explanation<'a> {
                 phase.iter().flat_map(|it| record.phase_requests(it)).map(|it| it.1).collect()
             }
         };
-        let failed = requests.iter().filter(|it| !it.is_ok() && !it.is_reported());
+        let failed = requests.iter().filter(|it| it.has_failed() && !it.is_reported());
         // A client may ignore a status such as 404.
         let failed = failed.max_by_key(|it| !matches!(it.outcome, HttpResult::Status(400..500)));
 
@@ -138,10 +138,10 @@ impl<'a> Explanation<'a> {
     /// Shows the series of a client's failures that includes `failed`, and the success before it.
     fn add_request(&mut self, record: &RunRecord, failed: &RequestRecord) -> (Range<u64>, u64) {
         let own = record.requests.iter().filter(|it| it.client == failed.client);
-        let success_us =
-            own.clone().rfind(|it| it.is_ok() && it.sent_us < failed.sent_us).map(|it| it.sent_us);
+        let success = own.clone().rfind(|it| !it.has_failed() && it.sent_us < failed.sent_us);
+        let success_us = success.map(|it| it.sent_us);
         let later = own.filter(|it| Some(it.sent_us) > success_us);
-        let failures = Vec::from_iter(later.take_while(|it| !it.is_ok()));
+        let failures = Vec::from_iter(later.take_while(|it| it.has_failed()));
         let last =
             failures.iter().copied().rfind(|it| it.outcome == failed.outcome).unwrap_or(failed);
 

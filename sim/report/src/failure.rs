@@ -21,7 +21,8 @@ const CHANGES_MAX: usize = 16;
 /// Returns what changed between a request and the previous success of its client, in time order.
 pub fn changes_before(record: &RunRecord, request: usize) -> Vec<String> {
     let RequestRecord { client, sent_us, .. } = &record.requests[request];
-    let success = record.requests[..request].iter().rfind(|it| it.client == *client && it.is_ok());
+    let success =
+        record.requests[..request].iter().rfind(|it| it.client == *client && !it.has_failed());
     let from_us = success.map_or(0, |it| it.sent_us.min(*sent_us));
 
     let to_us = record.requests[request].ended_us();

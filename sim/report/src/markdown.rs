@@ -65,8 +65,8 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let mut passed =
         Vec::from_iter(summary.invariants.iter().filter(|one| one.passed == Some(true)));
     passed.sort_by_key(|one| (one.property.is_some(), one.is_passed_default()));
-    write_names(out, "Checks passed", passed.iter().map(|one| &one.name))?;
-    let unmet = summary.unmet.iter().map(|one| &one.name);
+    write_names(out, "Checks passed", passed.iter().map(|one| one.title()))?;
+    let unmet = summary.unmet.iter().map(|one| one.name.as_str());
     write_names(out, "Checks not satisfied in this run", unmet)?;
     if summary.faults_had_no_effect {
         writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
@@ -99,7 +99,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
 fn write_names<'a>(
     out: &mut impl Write,
     heading: &str,
-    names: impl ExactSizeIterator<Item = &'a String>,
+    names: impl ExactSizeIterator<Item = &'a str>,
 ) -> io::Result<()> {
     if names.len() == 0 {
         return Ok(());
@@ -140,7 +140,7 @@ fn write_not_passed(out: &mut impl Write, record: &RunRecord) -> io::Result<()> 
     for one in &lines {
         let label = checks::result_label(one.passed);
         let phase = one.phase.map(|phase| format!(" in “{}”", Plain(phase)));
-        let (phase, what, detail) = (phase.unwrap_or_default(), one.what, &one.detail);
+        let (phase, what, detail) = (phase.unwrap_or_default(), one.title(), &one.detail);
         writeln!(out, "- **{}**{phase} {label}: {}", Plain(what), Plain(detail))?;
         let evidence = one.invariant.map(|check| evidence::lines(record, check, DETAIL_LINES_MAX));
         if let Some(evidence) = evidence.filter(|lines| !lines.is_empty() && evidence_left > 0) {

@@ -69,7 +69,7 @@ fn describe_failures(
     requests: &[&RequestRecord],
     end_us: u64,
 ) -> Option<String> {
-    let failed = Vec::from_iter(requests.iter().filter(|it| has_failed(it)));
+    let failed = Vec::from_iter(requests.iter().filter(|it| it.has_failed()));
     let from = clock(failed.first()?.sent_us);
 
     let mut counts = BTreeMap::new();
@@ -95,7 +95,7 @@ fn describe_failures(
     );
     let recovery = match later.len() {
         0 => String::new(),
-        _ if later.iter().any(|it| has_failed(it)) => ", and so did later ones".to_owned(),
+        _ if later.iter().any(|it| it.has_failed()) => ", and so did later ones".to_owned(),
         count => format!(", and the next {count} succeeded"),
     };
 
@@ -107,9 +107,4 @@ fn describe_failures(
     let [count, all] = [failed.len(), requests.len()];
     let noun = operation::noun(&record.requests);
     Some(format!("{count} of {all} {noun}s failed{errors} {period}{recovery}"))
-}
-
-/// A 404 after the last page is not a failure, because it completes a successful read.
-fn has_failed(request: &RequestRecord) -> bool {
-    !request.is_ok() && request.operation.as_ref().is_none_or(|it| it.outcome != Outcome::Ok)
 }

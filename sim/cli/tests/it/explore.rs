@@ -80,10 +80,7 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
     let default_run = expect_status(&directory, "run docker-compose.yml --seed 1 -v", 0);
-    assert_contains(
-        &unwrapped(&out(&default_run)),
-        &["no traffic reached spare", "requests fail, only during the fault"],
-    );
+    assert_contains(&unwrapped(&out(&default_run)), &["no traffic reached spare", "requests fail"]);
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     write(&directory, "kept.yaml", &out(&generated));

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use squall_record::{
-    Cause, Latency, Name, PlatformKind, RequestRecord, RunRecord, Summary, Verdict, describe_check,
-    untrusted,
+    Cause, Latency, Name, PlatformKind, RequestRecord, RunRecord, Summary, Verdict, untrusted,
 };
 
 use super::selection::NotableRequest;
@@ -443,12 +442,7 @@ fn write_check_list(out: &mut impl Write, all: &[CheckRow<'_>]) -> io::Result<()
     writeln!(out, "<ul class=\"check-list\">")?;
     for one in all {
         let phase = one.phase.map(|phase| format!(" in “{phase}”")).unwrap_or_default();
-        write_check(
-            out,
-            &format!("{}{phase}", describe_check(one.what)),
-            mark(one.passed),
-            &one.detail,
-        )?;
+        write_check(out, &format!("{}{phase}", one.title()), mark(one.passed), &one.detail)?;
     }
     writeln!(out, "</ul>")
 }

@@ -53,7 +53,7 @@ fn in_phase(record: &RunRecord, phase: &Phase) -> Option<usize> {
 
 /// Returns the position of the first request that failed.
 pub fn first_failed<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
-    requests.into_iter().position(|one| !one.is_ok() && !one.is_reported())
+    requests.into_iter().position(|one| one.has_failed() && !one.is_reported())
 }
 
 /// Returns the position of the slowest request.

@@ -13,6 +13,7 @@ use squall_record::sweep::{
 use super::{SweepReport, per_minute, properties, run_count};
 use crate::replay::warning;
 use crate::text::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable};
+use squall_record::describe_invariant;
 use squall_record::untrusted::{one_line, printable};
 
 /// Maximum number of failures in text output. JSON output includes all of them.
@@ -250,6 +251,9 @@ pub(super) fn last_line(
 /// Returns the display name of a finding.
 fn name(kind: FindingKind, name: &str) -> String {
     match kind {
+        FindingKind::Invariant if describe_invariant(name) != name => {
+            format!("check \"{}\"", describe_invariant(name))
+        }
         FindingKind::Invariant | FindingKind::Expectation => format!("check {name}"),
         FindingKind::Property => format!("check \"{}\"", one_line(name, properties::TEXT_MAX)),
         FindingKind::Unsupported | FindingKind::Simulator => name.to_owned(),

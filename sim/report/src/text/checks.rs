@@ -1,7 +1,7 @@
 //! The checks section of the terminal report: failed checks with their evidence, then inconclusive,
 //! passed and unmet ones.
 
-use squall_record::{Invariant, RunRecord, Summary, describe_check};
+use squall_record::{Invariant, RunRecord, Summary};
 
 use super::{PLAIN, QUIET, TextTable, mark};
 use crate::evidence::{self, LINE_CHARS_MAX};
@@ -92,7 +92,7 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
         if !check.anomalies.is_empty() {
             row.detail = check.statement();
         }
-        row.name = describe_check(&row.name).to_owned();
+        row.name = one_line(check.title(), LINE_CHARS_MAX);
     }
     let not_passed = rows.partition_point(|row| row.passed != Some(true));
     rows.extend(properties.into_iter().map(Row::from_check));

@@ -3,10 +3,10 @@
 use serde_json::json;
 use squall_record::{
     Contact, ContactKind, Event, Fault, HttpResult, Invariant, Line, Phase, Pod, ProcessAction,
-    RequestRecord, RunRecord, State, StateChange, TimedEvent, Verdict,
+    Property, PropertyKind, RequestRecord, RunRecord, State, StateChange, TimedEvent, Verdict,
 };
 use squall_report::text::Verbosity;
-use squall_report::{page, perfetto};
+use squall_report::{markdown, page, perfetto};
 
 use crate::common::{empty_record, terminal, written};
 
@@ -145,4 +145,31 @@ fn failures_after_a_later_fault_do_not_count_as_later_ones() {
     record.events.push(step(25, ProcessAction::Kill));
     let text = terminal(&record, Verbosity::Normal);
     assert!(text.contains("to 12.000 s, and the next 1 succeeded"), "{text}");
+}
+
+#[test]
+fn status_that_completes_a_paginated_read_is_not_a_failed_request() {
+    let read = json!({
+        "source": "load", "process": "p", "f": "read", "outcome": "ok", "invoked_us": 0, "invoke_index": 0,
+    });
+    let operation = Some(serde_json::from_value(read).unwrap());
+    let mut record = record(60);
+    record.requests[1] = RequestRecord { operation, ..request(6, 404) };
+
+    let text = terminal(&record, Verbosity::Normal);
+    assert!(text.contains("2 failed in a row from 12.000 s") && !text.contains("404"), "{text}");
+}
+
+#[test]
+fn only_the_checker_called_set_is_renamed() {
+    let mut record = record(60);
+    record.summary.invariants[0].name = "set".to_owned();
+    let reports = |record: &RunRecord| {
+        [terminal(record, Verbosity::Normal), written(|out| markdown::write(out, record))]
+    };
+    assert!(reports(&record).iter().all(|text| text.contains("no write is lost")));
+
+    let property = Property { kind: PropertyKind::Always, location: None, example: None };
+    record.summary.invariants[0].property = Some(property);
+    assert!(reports(&record).iter().all(|text| !text.contains("no write is lost")));
 }

@@ -304,12 +304,14 @@ impl<'a> TracedValue<'a> {
         trace
     }
 
-    /// Groups the delivered messages by their sending service, their direction and optionally their receiver.
+    /// Groups the delivered messages by their sending service, their direction and their receiver. Without
+    /// `by_receiver`, the requests to all receivers are one group.
     fn sends(&self, by_receiver: bool) -> BTreeMap<(Name, bool, Option<Name>), Vec<&Hop>> {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for hop in self.trail.transfers().filter(|hop| hop.arrived_us.is_some()) {
             let (from, to) = self.services(hop);
-            groups.entry((from, hop.is_request, by_receiver.then_some(to))).or_default().push(hop);
+            let to = (by_receiver || !hop.is_request).then_some(to);
+            groups.entry((from, hop.is_request, to)).or_default().push(hop);
         }
         groups
     }
@@ -339,5 +341,61 @@ impl<'a> TracedValue<'a> {
 
     fn services(&self, hop: &Hop) -> (Name, Name) {
         (self.service(&hop.from), self.service(&hop.to))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use squall_record::{HttpResult, RunRecord};
+
+    use super::*;
+
+    /// Explains a duplicate that `queue` sent to each of `receivers`. It sent the control only to `a`.
+    fn cause(receivers: &[&str], is_request: bool) -> ValueCause {
+        let record = RunRecord::default();
+        let effects = FaultEffects::new(&record);
+        let request = RequestRecord::new("load".into(), 0, 0, HttpResult::Status(200));
+        let write = json!({
+            "source": "load", "process": "p", "f": "add", "outcome": "ok", "invoked_us": 0, "invoke_index": 0,
+        });
+        let write = serde_json::from_value(write).unwrap();
+
+        let value = |receivers: &[&str]| {
+            let hops = (0..).zip(receivers).map(|(sent_us, to)| Hop {
+                from: "queue".into(),
+                to: (*to).into(),
+                sent_us,
+                arrived_us: Some(sent_us),
+                is_request,
+                is_read: false,
+                is_relayed: false,
+            });
+            let trail = Trail { hops: hops.collect(), files: Vec::new(), is_number: false };
+            TracedValue {
+                effects: &effects,
+                request: &request,
+                write: &write,
+                text: String::new(),
+                trail,
+            }
+        };
+        let control = Some(value(&["a"]));
+        let others = Comparison { control, earlier: None, concurrent: Vec::new(), called: None };
+
+        let mut result = ValueTrace::default();
+        value(receivers).explain_duplicate(&others, &mut result);
+        result.cause
+    }
+
+    #[test]
+    fn item_is_redelivered_only_if_the_same_service_receives_it_twice() {
+        let from = || "queue".into();
+        assert_eq!(
+            cause(&["a", "a"], false),
+            ValueCause::Redelivered { from: from(), to: "a".into() }
+        );
+        assert_eq!(cause(&["a", "b"], false), ValueCause::default());
+        assert_eq!(cause(&["a", "b"], true), ValueCause::Resent { from: from(), to: "b".into() });
     }
 }
