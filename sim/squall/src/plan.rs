@@ -238,6 +238,7 @@ impl Test {
     /// Returns the test's services as a Compose project.
     fn project(&self) -> ComposeProject {
         ComposeProject {
+            override_files: Vec::new(),
             name: "test".to_owned(),
             file: self.scenario.file.clone(),
             source: FileSource::default(),

@@ -103,11 +103,11 @@ fn check_build_paths(
         command: format!("docker compose build {}", build.service),
         reason,
     };
-    let text = finder.merged_files(std::slice::from_ref(&build.file), &build.project)?;
-    let file = build.file.display().to_string();
+    let text = finder.merged_files(&build.files, &build.project)?;
+    let file = build.files[0].display().to_string();
     let merged = squall_yaml::parse(&file, &text.unwrap_or_default());
     let merged = merged.map_err(|error| failed(error.to_string()))?;
-    let source = permissions.source_for_file(&build.file);
+    let source = permissions.source_for_file(&build.files[0]);
     // A build can depend on the builds of other services.
     squall_compose::check_merged_paths(&file, &merged, &source, |_, key| key.starts_with("build."))
         .map_err(|errors| failed(errors.to_string()))
@@ -148,7 +148,7 @@ fn find(
     }
     if let Some(build) = build.filter(|_| found.is_none() && !permissions.forbids_builds) {
         check_build_paths(finder, build, permissions)?;
-        finder.build(std::slice::from_ref(&build.file), &build.project, &build.service)?;
+        finder.build(&build.files, &build.project, &build.service)?;
         found = look()?;
     }
     if let Some(found) = found {

@@ -192,6 +192,7 @@ fn project(
     let mut project = ComposeProject {
         name,
         file: path.into(),
+        override_files: override_files(path, options),
         source: options.source.clone(),
         services: Vec::new(),
         inactive: Vec::new(),
@@ -202,7 +203,11 @@ fn project(
     };
     let active = active_profiles(variables, options);
     let mut links = Vec::new();
+    let containers = services.value.0.iter().filter_map(|(_, raw)| raw.container_name.as_ref());
+    let containers = Vec::from_iter(containers.map(|name| name.value.clone()));
     for (name, mut raw) in services.value.0 {
+        // The name of a container of the project resolves without a link.
+        raw.external_links.retain(|link| !containers.contains(&link.value));
         let profiles = std::mem::take(&mut raw.profiles);
         let service_links = std::mem::take(&mut raw.links);
         let namespaces = [&raw.ipc, &raw.pid].into_iter().flatten();

@@ -57,7 +57,8 @@ impl WantedImage {
 /// The arguments for `docker compose build`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComposeBuild {
-    pub file: PathBuf,
+    /// The Compose file, followed by its overrides. Never empty.
+    pub files: Vec<PathBuf>,
     pub project: String,
     pub service: String,
 }
