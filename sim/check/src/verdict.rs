@@ -7,11 +7,11 @@
 //! |---|---|
 //! | `table` | every built-in check; the book's reference is generated from it |
 //! | `rules` | the settings of a scenario that affect the verdict |
-//! | `control` | the baseline and the negative control, and the checks that only they decide |
+//! | `control` | the controls, and the checks that only they decide |
 //! | `run` | the facts of a record that several checks share |
 //! | `crashes`, `exits` | `no-crash`, `no-oom-kill` and `no-unexpected-exit` |
 //! | `recovery`, `disturbance` | `services-recover`, and when a run may end |
-//! | `experiment` | whether a run may continue after an experiment, and its impact on clients |
+//! | `truncation` | lost writes that a limit on the length of a read may explain |
 //! | `unsupported` | failures that Squall or the local machine may have caused |
 //!
 //! Out of scope: why a process exited, and which hosts communicated.
@@ -27,6 +27,7 @@ mod run;
 mod table;
 #[cfg(test)]
 mod tests;
+mod truncation;
 mod unsupported;
 
 use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict};
@@ -46,6 +47,8 @@ pub struct Decision {
     pub verdict: Verdict,
     /// The results of the built-in checks that are evaluated on the record.
     pub checks: Vec<Invariant>,
+    /// The failed invariants that have no answer instead, as indices into [`Summary::invariants`].
+    pub truncated: Vec<usize>,
     /// See [`Summary::exits`].
     pub exits: Vec<String>,
     /// See [`Summary::unsupported`].
@@ -86,10 +89,12 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
         }
     }
     let expectations = summary.phases.iter().flat_map(|phase| &phase.expectations);
-    let checks =
-        summary.invariants.iter().filter(|it| !is_decided_here(it)).chain(&decision.checks);
-    let results =
-        Vec::from_iter(expectations.map(|it| it.passed).chain(checks.map(|it| it.passed)));
+    decision.truncated = truncation::find(&run)?;
+    let recorded = summary.invariants.iter().enumerate().filter(|(_, it)| !is_decided_here(it));
+    let recorded =
+        recorded.map(|(index, it)| it.passed.filter(|_| !decision.truncated.contains(&index)));
+    let checks = recorded.chain(decision.checks.iter().map(|it| it.passed));
+    let results = Vec::from_iter(expectations.map(|it| it.passed).chain(checks));
     let (has_failed, is_undecided) = (results.contains(&Some(false)), results.contains(&None));
     (decision.unsupported, decision.notes) = unsupported::possible_causes(&run, has_failed)?;
     decision.exits = exits::list(&run, &decision.checks);
@@ -121,11 +126,16 @@ pub fn apply<E>(
         match decide(rules, record, &controls) {
             Ok(decision) => break decision,
             Err(Control::Baseline) => controls.baseline = Some(run_control(Control::Baseline)?),
-            Err(negative) => controls.negative = Some(run_control(negative)?),
+            Err(it @ Control::Negative { .. }) => controls.negative = Some(run_control(it)?),
+            Err(it @ Control::Writes { .. }) => controls.writes = Some(run_control(it)?),
         }
     };
     let Summary { invariants, exits, unsupported, notes, .. } = &mut record.summary;
     *exits = decision.exits;
+    decision
+        .truncated
+        .iter()
+        .for_each(|index| truncation::mark_inconclusive(&mut invariants[*index]));
     invariants.retain(|it| !is_decided_here(it));
     invariants.extend(decision.checks);
     unsupported.extend(decision.unsupported);

@@ -26,9 +26,6 @@ pub struct SetOptions {
     pub allow_preexisting: bool,
     /// Allows one occurrence of an element for each attempt of a client that retries.
     pub allow_retry_duplicates: bool,
-    /// Reports an element as lost only if it is also missing from a read that is shorter than the
-    /// final one, which a limit on the length of reads cannot explain.
-    pub allow_truncated_reads: bool,
     pub ending: Ending,
 }
 
@@ -172,7 +169,7 @@ impl Checker {
         }
     }
 
-    /// Returns true if neither lag nor truncation explains why the replica's final read lacks an
+    /// Returns true if lag does not explain why the replica's final read lacks an
     /// element that exists since `origin`. Otherwise the history is inconclusive.
     fn confirm_absence(
         &mut self,
@@ -181,7 +178,7 @@ impl Checker {
         origin: Entry<'_>,
         replica: &Replica<'_>,
     ) -> bool {
-        let SetOptions { lag_us, ending, allow_truncated_reads, .. } = self.options;
+        let SetOptions { lag_us, ending, .. } = self.options;
         let read = replica.last_read();
         let is_overdue = ending.age_us(&origin, &read) >= lag_us.unwrap_or(DEFAULT_LAG_US);
         let reorders = replica.reordered_add.is_some_and(|add| ending.follows_faults(&add));
@@ -195,9 +192,6 @@ impl Checker {
             "which ran during a fault; read again after all faults are healed"
         } else if !is_lost {
             "which is either loss or lag; read again later, or set a shorter `lag`"
-        } else if allow_truncated_reads && !replica.complete_read_lacks(element, &origin, lag_us) {
-            "which may be truncated, because no earlier read without the element is shorter; \
-             check how the read is paginated"
         } else {
             return true;
         };

@@ -122,7 +122,7 @@ impl ClientWriter<'_> {
                 (format!("{keys}\n    retries: 1\n    {no_effect}"), step(write, add.clone()));
             text += &self.client(&format!("concurrent-{name}"), &keys, ignored, login, &flow);
         }
-        // A reader adds an item first, because a read that grows is not truncated.
+        // A reader adds an item first, because its read may need the variables of that write.
         let statuses = if self.source.is_strict { Some((200, 599)) } else { write.statuses };
         let tolerant = RequestStep { statuses, ..write.clone() };
         let keys = format!("idle: true\n    think_time: 1s\n    {no_effect}");

@@ -1,11 +1,18 @@
 //! The `set` invariant. See [`squall_history::set`].
 
 use squall_history::set::{FUNCTIONS, SetOptions, check};
-use squall_history::{Ending, Limits};
+use squall_history::{Ending, Finding, History, Limits};
+use squall_record::AnomalyKind;
 use squall_yaml::SingleOrMany;
 
 use crate::history::check_history;
 use crate::prelude::*;
+
+/// The metrics of a set whose reads may be truncated: the number of adds that may have had an effect, the length of
+/// the longest read, and that of the longest among the last reads of all keys and nodes.
+pub(crate) const WRITES: &str = "writes";
+pub(crate) const LONGEST_READ: &str = "longest_read";
+pub(crate) const LAST_READ: &str = "last_read";
 
 /// The final `read` of each node contains every acknowledged `add` once, and nothing that was not
 /// added.
@@ -24,8 +31,8 @@ pub struct SetInvariant {
     /// Whether an element may occur once for each time that a client with `retries` sent it. Such
     /// duplicates are counted in the result, and only further ones fail.
     pub allow_retry_duplicates: bool,
-    /// Whether the server may limit the length of a read. An element is then lost only if it is also
-    /// missing from an earlier read that is shorter than the final one.
+    /// Whether the server may limit the length of a read. An element is then lost only if the final read is
+    /// shorter than another one, in the run or in a control with more writes and no faults.
     pub allow_truncated_reads: bool,
 }
 
@@ -43,11 +50,48 @@ impl InvariantCheck for SetInvariant {
             allow_duplicates: self.allow_duplicates,
             allow_preexisting: self.allow_preexisting,
             allow_retry_duplicates: self.allow_retry_duplicates,
-            allow_truncated_reads: self.allow_truncated_reads,
             ending,
         };
-        check_history(run, &self.of, FUNCTIONS, |all| {
-            check(all, options(Ending::new(&run.events, all)), Limits::default())
-        })
+
+        let mut metrics = Vec::new();
+        let result = check_history(run, &self.of, FUNCTIONS, |all| {
+            if self.allow_truncated_reads {
+                metrics = measure(all);
+            }
+
+            let mut finding = check(all, options(Ending::new(&run.events, all)), Limits::default());
+            // The other anomalies need no control, and so must not depend on its result.
+            if let Finding::Invalid(anomalies) = &mut finding
+                && self.allow_truncated_reads
+                && !anomalies.iter().all(|it| is_absence(it.kind))
+            {
+                anomalies.retain(|it| !is_absence(it.kind));
+            }
+            finding
+        })?;
+        Ok(metrics.into_iter().fold(result, |result, (name, value)| result.metric(name, value)))
     }
+}
+
+/// Returns true for the anomalies that a truncated read can cause.
+pub(crate) fn is_absence(kind: AnomalyKind) -> bool {
+    matches!(kind, AnomalyKind::Lost | AnomalyKind::Divergent)
+}
+
+fn measure(history: &History<'_>) -> Vec<(&'static str, usize)> {
+    let with = |f: &'static str| history.entries.iter().filter(move |it| it.f.as_str() == f);
+    let writes = with("add").filter(|it| it.outcome != Outcome::Failed).count();
+
+    let reads = with("read").filter(|it| it.outcome == Outcome::Ok);
+    let lengths =
+        reads.map(|it| ((it.key.to_string(), &it.node), it.output.as_array().map_or(0, Vec::len)));
+    let longest = lengths.clone().map(|(_, length)| length).max().unwrap_or(0);
+    let mut last = BTreeMap::new();
+    last.extend(lengths);
+
+    vec![
+        (WRITES, writes),
+        (LONGEST_READ, longest),
+        (LAST_READ, last.into_values().max().unwrap_or(0)),
+    ]
 }

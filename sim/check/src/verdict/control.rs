@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use squall_record::{HttpResult, Invariant, PropertyKind, RunRecord, Summary, micros};
 
 use super::{
-    CheckResult, CheckRow, Rules, Run, crashes, disturbance, is_decided_here, unsupported,
+    CheckResult, CheckRow, Rules, Run, crashes, disturbance, is_decided_here, truncation,
+    unsupported,
 };
 
 /// The shortest time limit of a command in the negative control.
@@ -23,6 +24,8 @@ pub enum Control {
         /// A command that is still running after this time does not pass.
         command_timeout: Duration,
     },
+    /// One user of each client that adds elements to a set adds this many. The final reads follow.
+    Writes { count: u32 },
 }
 
 /// The results of the controls that have run.
@@ -30,6 +33,7 @@ pub enum Control {
 pub struct Controls {
     pub baseline: Option<ControlResult>,
     pub negative: Option<ControlResult>,
+    pub writes: Option<ControlResult>,
 }
 
 /// What a verdict needs from the record of a control.
@@ -41,7 +45,9 @@ pub struct ControlResult {
     pub(super) disturbed: BTreeSet<(String, Option<HttpResult>)>,
     serves: bool,
     /// Whether it has a declared check, and all of them passed.
-    passes: bool,
+    pub passes: bool,
+    /// See [`truncation::longest_reads`].
+    pub(super) longest_reads: Vec<u32>,
     /// The properties that were not satisfied or not reached.
     unmet: BTreeSet<String>,
     /// The rejected syscalls, if the system worked in spite of them.
@@ -75,6 +81,7 @@ impl ControlResult {
             disturbed,
             serves: serves(&run),
             passes: !results.is_empty() && results.iter().all(|it| *it == Some(true)),
+            longest_reads: truncation::longest_reads(summary),
             unmet: summary.unmet.iter().map(|it| it.name.clone()).collect(),
             tolerated_syscalls: syscalls.map(|it| unsupported::identity(&run, it)).collect(),
         }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use squall_record::{
-    Event, Fault, HttpResult, Invariant, Line, Outcome, ProcessAction, RejectedSyscall,
-    RejectionKind, RunRecord, State, StateChange, TimedEvent, UnmetProperty,
+    Anomaly, AnomalyKind, Event, Fault, HttpResult, Invariant, Line, Outcome, ProcessAction,
+    RejectedSyscall, RejectionKind, RunRecord, State, StateChange, TimedEvent, UnmetProperty,
 };
 use squall_units::Time;
 
@@ -95,10 +95,14 @@ impl Case {
         self.describe(&Controls::default())
     }
 
-    /// Like [`Self::verdict`], with `control` as both controls.
+    /// Like [`Self::verdict`], with `control` as every control.
     fn against(&self, control: &Self) -> String {
         let result = Some(ControlResult::new(&self.rules, &control.record));
-        self.describe(&Controls { baseline: result.clone(), negative: result })
+        self.describe(&Controls {
+            baseline: result.clone(),
+            negative: result.clone(),
+            writes: result,
+        })
     }
 
     fn describe(&self, controls: &Controls) -> String {
@@ -374,6 +378,26 @@ fn checks_that_pass_in_the_negative_control_are_inconclusive() {
     let (kind, detail) = (PropertyKind::Sometimes, String::new());
     control.record.summary.unmet.push(UnmetProperty { name, kind, location: None, detail });
     assert_eq!(run.against(&control), "passed");
+}
+
+#[test]
+fn write_is_lost_only_if_another_read_is_longer_than_the_final_one() {
+    let lost = |last_read: i64, longest_read: i64| {
+        let mut run = Case::new(20).declared("set", Some(false));
+        let result = &mut run.record.summary.invariants[0];
+        let metrics = [("writes", 60), ("last_read", last_read), ("longest_read", longest_read)];
+        result.metrics = metrics.map(|(name, value)| (name.to_owned(), value)).into();
+        let class = "lost".to_owned();
+        result.anomalies =
+            vec![Anomaly { kind: AnomalyKind::Lost, class, count: 1, writes: Vec::new() }];
+        run
+    };
+
+    assert_eq!(lost(40, 50).verdict(), "failed");
+    assert_eq!(lost(50, 50).verdict(), "needs Writes { count: 96 }");
+    assert_eq!(lost(50, 50).against(&lost(51, 51)), "failed");
+    assert_eq!(lost(50, 50).against(&lost(50, 50)), "inconclusive");
+    assert_eq!(lost(50, 50).declared("other", Some(false)).against(&lost(50, 50)), "failed");
 }
 
 #[test]

@@ -51,9 +51,6 @@ pub(super) struct Replica<'a> {
     pub(super) reordered_add: Option<Entry<'a>>,
     /// Whether an element was read, was then missing, and was read again.
     pub(super) has_reappearance: bool,
-    /// The index of the last read that is shorter than the last one. No limit on the length of a
-    /// read can have truncated it.
-    complete_read: Option<usize>,
     /// Indexed by element id.
     presence: Vec<Option<Presence>>,
 }
@@ -77,9 +74,6 @@ impl<'a> SetIndex<'a> {
                 let presence_bytes = node_count * set.elements.len() * size_of::<Presence>();
                 budget.spend(length, set.memory_bytes() + presence_bytes)?;
             }
-            let size = |read: &Entry<'_>| read.operation.output.as_array().map_or(0, Vec::len);
-            let last_size = size(&replica.last_read());
-            replica.complete_read = replica.reads.iter().rposition(|read| size(read) < last_size);
             let reordered = set.elements.iter().filter(|element| replica.was_reordered(element));
             let last =
                 reordered.filter_map(|one| one.acknowledged).max_by_key(|add| add.invoke_index);
@@ -189,22 +183,6 @@ impl<'a> Replica<'a> {
     /// Returns true if the last read contains an element that was added after `origin` completed.
     pub(super) fn has_later_element(&self, origin: &Entry<'_>) -> bool {
         self.newest_adds.last().is_some_and(|newest| *newest > origin.end_index())
-    }
-
-    /// Returns true if the element is missing from a read that follows `origin` by at least `lag_us`
-    /// and cannot have been truncated, and from all later ones.
-    pub(super) fn complete_read_lacks(
-        &self,
-        element: &Element<'_>,
-        origin: &Entry<'_>,
-        lag_us: Option<u64>,
-    ) -> bool {
-        self.complete_read.is_some_and(|index| {
-            let age_us = self.reads[index].invoked_us.saturating_sub(origin.completed_us);
-            origin.precedes(&self.reads[index])
-                && Some(age_us) >= lag_us
-                && self.presence(element).is_none_or(|presence| presence.last < index)
-        })
     }
 
     fn was_reordered(&self, element: &Element<'_>) -> bool {

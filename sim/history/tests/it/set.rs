@@ -18,35 +18,6 @@ fn run(text: &str) -> Finding {
 }
 
 #[test]
-fn element_missing_from_a_read_that_may_be_truncated_is_lost_only_if_reads_grow() {
-    let options =
-        SetOptions { allow_truncated_reads: true, lag_us: Some(0), ..SetOptions::default() };
-    assert_verdicts(
-        with(options),
-        &[
-            ("add 1; add 2; read [1,2]", "valid"),
-            ("add 1; add 2; read [2]; add 3; read [2,3]", "lost"),
-            ("add 1; add 2; read [2]", "inconclusive"),
-            ("add 1; add 2; read [2]; add 3; read [3]", "inconclusive"),
-            ("add 1; read [1]; add 2; add 3; read [2,3]", "inconclusive"),
-            ("read []; add 1; add 2; read [2]", "inconclusive"),
-        ],
-    );
-}
-
-#[test]
-fn short_read_within_the_lag_does_not_confirm_a_loss() {
-    let lag_us = Some(10_000_000);
-    assert_verdicts(
-        with(SetOptions { allow_truncated_reads: true, lag_us, ..SetOptions::default() }),
-        &[
-            ("add 1; add 2; read [2]; add 3; read [2,3] at=90-91", "inconclusive"),
-            ("add 1; add 2; read [2] at=50-51; add 3; read [2,3] at=90-91", "lost"),
-        ],
-    );
-}
-
-#[test]
 fn finds_each_class_of_anomaly() {
     assert_verdicts(
         run,

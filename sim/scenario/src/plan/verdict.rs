@@ -1,14 +1,15 @@
 //! Derives the rules of the verdict, and the controls, from a plan.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use squall_check::verdict::{ClientRules, Control, Rules};
 use squall_container::SKIPPED;
 
 use super::{OutlineUnit, ScenarioPlan, SystemOutline};
-use crate::file::client::StatusRange;
+use crate::file::client::{FlowRequest, StatusRange};
 use crate::file::load::last_paces;
-use crate::file::{Located, Scenario};
+use crate::file::{LoadChange, Located, PhaseLength, RequestPace, Scenario, ScenarioPhase};
 use crate::timeline::Timeline;
 
 impl Scenario {
@@ -41,6 +42,37 @@ impl Scenario {
         }
     }
 
+    /// Replaces the phases with `count` sequential iterations of each client that adds elements to a set. It
+    /// prefers the clients that are not `idle`. Without such a client, the phases remain.
+    fn replace_load_with_writes(&mut self, count: u32) {
+        let is_add =
+            |it: &FlowRequest| it.operation.as_ref().is_some_and(|it| it.f.as_str() == "add");
+        let writers = self.clients.iter().filter(|it| it.requests().any(is_add));
+        let Some(is_idle) = writers.map(|it| it.idle).min() else { return };
+
+        let mut writes = ScenarioPhase::new("writes", PhaseLength::Requests(count));
+        let mut warm_up = ScenarioPhase::new("warm-up", PhaseLength::For(self.warm_up()));
+        for client in &mut self.clients {
+            let name = &client.name.value;
+            warm_up.load.push((name.clone(), LoadChange::Off));
+            if client.idle == is_idle && client.requests().any(is_add) {
+                let (RequestPace::Open { period: pause } | RequestPace::Closed { pause }) =
+                    client.pace;
+                writes.load.push((name.clone(), LoadChange::Pace(RequestPace::Closed { pause })));
+                client.users = 1;
+            }
+        }
+        self.phases = vec![warm_up, writes];
+    }
+
+    /// Returns the duration of the first phase, in which servers may still be starting.
+    fn warm_up(&self) -> Duration {
+        match self.phases.first().map(|phase| &phase.length) {
+            Some(PhaseLength::For(duration)) => *duration,
+            _ => Duration::from_secs(1),
+        }
+    }
+
     /// Returns true if something other than commands and logs can be checked.
     fn has_own_checks(&self) -> bool {
         !self.clients.is_empty() || !self.invariants.is_empty() || self.has_library_checks
@@ -63,6 +95,9 @@ impl ScenarioPlan {
     #[must_use]
     pub fn control(&self, control: Control) -> Self {
         let mut scenario = Scenario { control: Some(control), ..Scenario::clone(&self.scenario) };
+        if let Control::Writes { count } = control {
+            scenario.replace_load_with_writes(count);
+        }
         scenario.phases.retain(|phase| !phase.is_experiment || phase.has_checks());
         scenario.remove_faults();
         let stopped = self.rules().negative_control.into_iter();

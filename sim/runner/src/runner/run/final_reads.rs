@@ -28,9 +28,8 @@ const SIMULATED_LAG_MAX: Duration = Duration::from_secs(2 * 3_600);
 /// run ends, and its final reads wait for the whole `lag`.
 const EXPERIMENT_LAG_MAX: Duration = Duration::from_secs(60);
 
-/// How often the complete flows run after the `lag`. The first run may find that its session has
-/// expired.
-const FLOW_RUNS_MAX: usize = 3;
+/// How often the reads are repeated after the `lag`. The first may find that its session has expired.
+const LATE_READS_MAX: usize = 3;
 
 impl ScenarioRun<'_> {
     /// Makes the final reads. Returns true if there are none, or if all checkers pass.
@@ -111,14 +110,10 @@ impl ScenarioRun<'_> {
             }
         }
 
-        // Only a write makes a later read longer, which shows that the last one was not truncated.
-        let clients =
-            self.runner.scenario.clients.iter().cloned().zip(self.clients.iter().copied());
-        let clients = Vec::from_iter(clients.filter(|(client, _)| {
-            client.requests().any(has_read) && (client.idle || lag > LAG_MAX)
-        }));
-        for _ in 0..FLOW_RUNS_MAX {
-            if self.read_once(&clients, end_us).await {
+        let mut repeated = readers.to_vec();
+        repeated.retain(|(client, _)| client.idle || lag > LAG_MAX);
+        for _ in 0..LATE_READS_MAX {
+            if self.read_once(&repeated, end_us).await {
                 return;
             }
         }

@@ -41,10 +41,17 @@ struct Call<'a> {
 }
 
 pub(crate) fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let app = Arc::new(Mutex::new(FakeApp::new(&spec.env["MODE"], 0)));
+    let mode = spec.env["MODE"].clone();
+    let app = Arc::new(Mutex::new(FakeApp::default()));
     Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
         let app = app.clone();
+        let new_app = FakeApp::new(&mode, 0);
         async move {
+            // The state must outlast a restart, but not a run, because controls use the same program.
+            if host.disk.read("/started").await.is_err() {
+                *app.lock() = new_app;
+                host.disk.append("/started", "1".into()).await?;
+            }
             app.lock().restart();
             let handler = move |method: Method, uri: Uri, headers: HeaderMap, body: String| async move {
                 app.lock().handle(&method, &uri, &headers, &body).map(Body::from)
