@@ -8,6 +8,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`verdict`] | the table of built-in checks, and the function that decides the verdict |
+//! | [`impact`] | what the faults of an experiment did to requests and calls |
 //! | [`symptom`] | the error message in a program's output |
 //! | `invariant` | the [`InvariantCheck`] trait and the type-erased [`Invariant`] |
 //! | `registry` | parsing invariants by name, and their JSON schema |
@@ -36,6 +37,7 @@ pub mod recovers;
 #[cfg(test)]
 mod boundary_tests;
 pub mod fixtures;
+pub mod impact;
 mod invariant;
 mod registry;
 pub mod requests;

@@ -20,7 +20,6 @@ mod control;
 mod crashes;
 mod disturbance;
 mod exits;
-mod experiment;
 mod recovery;
 mod rules;
 mod run;
@@ -33,7 +32,6 @@ mod unsupported;
 use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict};
 
 pub use control::{Control, ControlResult, Controls};
-pub use experiment::{has_failed, measure_experiment};
 pub use recovery::{is_quiet, needs_quiet_period, quiet_period_left};
 pub use rules::{ClientRules, ExitRule, Recovery, Rules};
 use run::Run;
@@ -109,6 +107,11 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
         None => Verdict::Passed,
     };
     Ok(decision)
+}
+
+/// Returns true if a built-in check of a run in progress has failed, whatever follows.
+pub fn has_failed(rules: &Rules, so_far: &RunRecord) -> bool {
+    decide(rules, so_far, &Controls::default()).is_ok_and(|it| it.verdict == Verdict::Failed)
 }
 
 /// Adds the verdict to a record. Calls `run_control` at most once for each control.

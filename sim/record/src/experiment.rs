@@ -5,12 +5,6 @@ use serde::{Deserialize, Serialize};
 use crate::sweep::TrackedFinding;
 use crate::{RunRecord, Scope, Signature, Summary, Verdict};
 
-/// An experiment is slow if a request takes this long, in microseconds.
-const SLOW_LATENCY_US: u64 = 5_000_000;
-
-/// An experiment is slow if requests fail for this long after its fault, in microseconds.
-const SLOW_RECOVERY_US: u64 = 10_000_000;
-
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Experiment {
     pub name: String,
@@ -25,12 +19,65 @@ pub struct Experiment {
     pub reason: Option<String>,
     /// The start, in microseconds since the start of the run.
     pub from_us: u64,
-    pub requests: usize,
-    /// The number of requests that their clients count as errors.
-    pub errors: usize,
-    /// The time from the end of the fault until the last error was followed by a success.
+    /// The services that its faults target.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub targets: Vec<String>,
+    /// One entry for each kind of request about which something is known, ordered by name.
+    #[serde(default)]
+    pub request_effects: Vec<RequestEffect>,
+    /// Observed only in the simulation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub call_effects: Vec<CallEffect>,
+    /// The time from the end of the fault until the last failed request was sent.
     pub recovery_us: u64,
-    pub latency_max_us: u64,
+    /// True if requests failed for much longer than the restarted services need to start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recovers_slowly: bool,
+}
+
+/// What the faults of an experiment did to one kind of request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestEffect {
+    /// The method and the path: `GET /orders`.
+    pub name: String,
+    #[serde(flatten)]
+    pub impact: RequestImpact,
+    /// True if these requests were observed to cause no call to the targets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_independent: bool,
+}
+
+/// The variants are ordered by decreasing severity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "impact")]
+pub enum RequestImpact {
+    /// At least half of those sent during the fault failed, and none succeeded before it ended.
+    Fails,
+    /// Some failed, at any time of the experiment.
+    Errors { count: usize },
+    /// None failed, but one took at least a second longer than the fastest. It is partial if another succeeded
+    /// during the fault.
+    Waits { latency_us: u64, is_partial: bool },
+    /// None failed or waited, and one succeeded during the fault.
+    Works,
+}
+
+/// How a service called a target of the fault while it served a client's request.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct CallEffect {
+    pub caller: String,
+    pub callee: String,
+    #[serde(flatten)]
+    pub behaviour: CallBehaviour,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "behaviour")]
+pub enum CallBehaviour {
+    /// When the fault ended, the call had been open, and the request unanswered, for this many whole minutes.
+    StillWaiting { minutes: u64 },
+    /// Several requests each caused this many calls without a response. Each call began when the previous one ended.
+    ImmediateRetries { calls: usize },
 }
 
 /// The result of a scenario's experiments, which several runs have executed.
@@ -55,14 +102,6 @@ impl Experiment {
     /// Returns true if it passed without testing anything, because its fault matched nothing.
     pub fn has_no_effect(&self) -> bool {
         self.verdict == Verdict::Passed && self.reason.is_some() && !self.is_accepted
-    }
-
-    pub fn recovers_slowly(&self) -> bool {
-        self.recovery_us >= SLOW_RECOVERY_US
-    }
-
-    pub fn has_slow_request(&self) -> bool {
-        self.latency_max_us >= SLOW_LATENCY_US
     }
 }
 

@@ -100,7 +100,9 @@ pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
-pub use experiment::{Experiment, ExperimentSet};
+pub use experiment::{
+    CallBehaviour, CallEffect, Experiment, ExperimentSet, RequestEffect, RequestImpact,
+};
 pub use failed_check::{FailedCheck, describe_invariant};
 pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;

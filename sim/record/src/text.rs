@@ -158,6 +158,7 @@ impl EditText for crate::Experiment {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit(editor, Identifier, [&mut self.name]);
         edit(editor, Message, &mut self.reason);
+        edit(editor, Message, self.request_effects.iter_mut().map(|it| &mut it.name));
     }
 }
 

@@ -1,11 +1,20 @@
 //! The result of an experiment as a label and one line.
 
-use squall_record::untrusted::one_line;
-use squall_record::{Experiment, Verdict};
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+
+use squall_record::untrusted::{list_names, one_line};
+use squall_record::{CallBehaviour, CallEffect, Experiment, RequestEffect, RequestImpact, Verdict};
 
 use crate::time::tenths;
 
 const REASON_CHARS_MAX: usize = 300;
+
+/// Maximum number of requests with the same effect, and of services, that a line names.
+const NAMES_MAX: usize = 2;
+
+/// The shortest recovery that a line mentions. A shorter one is commonly the startup of a service.
+const RECOVERY_MIN_US: u64 = 3_000_000;
 
 /// Returns the label, and the result of a check that is shown in the same colour.
 pub(crate) fn label(experiment: &Experiment) -> (&'static str, Option<bool>) {
@@ -14,33 +23,148 @@ pub(crate) fn label(experiment: &Experiment) -> (&'static str, Option<bool>) {
         Verdict::Inconclusive => ("????", None),
         Verdict::Passed if experiment.is_accepted => ("known", None),
         Verdict::Passed if experiment.has_no_effect() => ("skip", None),
-        Verdict::Passed if experiment.recovers_slowly() || experiment.has_slow_request() => {
-            ("slow", None)
-        }
+        Verdict::Passed if experiment.recovers_slowly => ("slow", None),
         Verdict::Passed => ("ok", Some(true)),
     }
 }
 
-/// Returns why the experiment did not pass, or else its effect on clients. Empty if it had none.
+/// Returns why the experiment did not pass, or else its effects. Empty if there is nothing to say.
 pub(crate) fn detail(experiment: &Experiment) -> String {
-    let Experiment { verdict, reason, requests, errors, recovery_us, latency_max_us, .. } =
-        experiment;
-    let reason =
-        reason.as_ref().map(|it| one_line(it.lines().next().unwrap_or_default(), REASON_CHARS_MAX));
+    let reason = experiment.reason.as_ref();
+    let reason = reason.map(|it| one_line(it.lines().next().unwrap_or_default(), REASON_CHARS_MAX));
     match reason {
-        Some(reason) if *verdict == Verdict::Inconclusive => format!("inconclusive: {reason}"),
+        Some(reason) if experiment.verdict == Verdict::Inconclusive => {
+            format!("inconclusive: {reason}")
+        }
         Some(reason) => reason,
         None => {
-            let waits = experiment
-                .has_slow_request()
-                .then(|| format!("requests wait up to {}", tenths(*latency_max_us)));
-            let until = match recovery_us {
-                50_000.. => format!(", until {} after the fault ends", tenths(*recovery_us)),
-                _ => String::new(),
-            };
-            let failures =
-                (*errors > 0).then(|| format!("{errors} of {requests} requests fail{until}"));
-            Vec::from_iter(failures.into_iter().chain(waits)).join("; ")
+            let calls = experiment.call_effects.iter().map(describe_call);
+            Vec::from_iter(calls.chain(describe_requests(experiment))).join("; ")
         }
+    }
+}
+
+/// Returns the effect on one kind of request, without its name: `waits up to 4.9 s`.
+pub(crate) fn describe_effect(experiment: &Experiment, effect: &RequestEffect) -> String {
+    predicate(experiment, &[effect])
+}
+
+fn describe_call(CallEffect { caller, callee, behaviour }: &CallEffect) -> String {
+    match behaviour {
+        CallBehaviour::StillWaiting { minutes } => {
+            format!("a call from {caller} to {callee} is still waiting after {minutes} min")
+        }
+        CallBehaviour::ImmediateRetries { calls } => {
+            format!(
+                "{caller} makes {calls} calls to {callee} per request, with no pause between them"
+            )
+        }
+    }
+}
+
+/// Returns one clause for each group of requests with the same effect. It is expected that all requests wait
+/// for a service that they call, and that the others work. Those alone have no clause.
+fn describe_requests(experiment: &Experiment) -> Vec<String> {
+    let is_expected_wait = |it: &RequestEffect| {
+        matches!(it.impact, RequestImpact::Waits { is_partial: false, .. }) && !it.is_independent
+    };
+    let mut effects =
+        Vec::from_iter(experiment.request_effects.iter().filter(|it| !is_expected_wait(it)));
+    if effects.iter().all(|it| it.impact == RequestImpact::Works) {
+        return Vec::new();
+    }
+
+    effects.sort_by_key(|it| (is_indirect(it), it.impact));
+    let key = |it: &RequestEffect| (is_indirect(it), discriminant(&it.impact));
+    let mut groups = Vec::from_iter(effects.chunk_by(|one, other| key(one) == key(other)));
+    groups.sort_by_key(|group| group[0].impact);
+
+    let mut clauses = Vec::from_iter(groups.iter().map(|group| {
+        let is_all = group.len() == experiment.request_effects.len()
+            && group[0].impact == RequestImpact::Fails;
+        format!("{} {}", subject(group, is_all), predicate(experiment, group))
+    }));
+    if experiment.recovery_us >= RECOVERY_MIN_US {
+        clauses.push(format!(
+            "errors continue for {} after the fault",
+            tenths(experiment.recovery_us)
+        ));
+    }
+    clauses
+}
+
+/// Returns true if a fault affects a request that does not call its targets.
+fn is_indirect(effect: &RequestEffect) -> bool {
+    effect.is_independent && effect.impact != RequestImpact::Works
+}
+
+fn subject(group: &[&RequestEffect], is_all: bool) -> String {
+    let names = BTreeSet::from_iter(group.iter().map(|it| one_line(&it.name, REASON_CHARS_MAX)));
+    let names = Vec::from_iter(names);
+    match &names[..] {
+        [_, _, ..] if is_all => "all requests".to_owned(),
+        [one, other] => format!("{one} and {other}"),
+        _ => list_names(names.into_iter(), NAMES_MAX),
+    }
+}
+
+/// Describes requests with the same kind of impact. They are ordered by it.
+fn predicate(experiment: &Experiment, group: &[&RequestEffect]) -> String {
+    let (s, pronoun) = if group.len() == 1 { ("s", "it does") } else { ("", "they do") };
+    let errors = group.iter().map(|it| match it.impact {
+        RequestImpact::Errors { count } => count,
+        _ => 0,
+    });
+
+    let impact = match (group[group.len() - 1].impact, errors.sum()) {
+        (RequestImpact::Fails, _) => format!("fail{s}"),
+        (RequestImpact::Errors { .. }, 1_usize) => format!("fail{s} once"),
+        (RequestImpact::Errors { .. }, count) => format!("fail{s} {count} times"),
+        (RequestImpact::Waits { latency_us, .. }, _) => {
+            format!("wait{s} up to {}", tenths(latency_us))
+        }
+        (RequestImpact::Works, _) => format!("work{s}"),
+    };
+    if !is_indirect(group[0]) {
+        return impact;
+    }
+    let targets = list_names(experiment.targets.iter().map(String::as_str), NAMES_MAX);
+    format!("{impact}, although {pronoun} not call {targets}")
+}
+
+#[cfg(test)]
+mod tests {
+    use RequestImpact::{Errors, Fails, Waits, Works};
+
+    use super::*;
+
+    /// Each request has its impact, and whether it is independent of `recs`.
+    fn line(requests: &[(RequestImpact, bool)]) -> String {
+        let effects = ('a'..).zip(requests).map(|(path, &(impact, is_independent))| {
+            RequestEffect { name: format!("GET /{path}"), impact, is_independent }
+        });
+        let targets = vec!["recs".to_owned()];
+        let verdict = Verdict::Passed;
+        detail(&Experiment {
+            verdict,
+            targets,
+            request_effects: effects.collect(),
+            ..Experiment::default()
+        })
+    }
+
+    #[test]
+    fn line_names_failures_and_unexpected_waits() {
+        let waits = Waits { latency_us: 4_900_000, is_partial: false };
+        assert_eq!(line(&[(Works, true), (Fails, false)]), "GET /b fails; GET /a works");
+        assert_eq!(
+            line(&[(waits, true), (waits, false)]),
+            "GET /a waits up to 4.9 s, although it does not call recs"
+        );
+        assert_eq!(line(&[(Errors { count: 1 }, false); 2]), "GET /a and GET /b fail 2 times");
+        assert_eq!(line(&[(Fails, false); 2]), "all requests fail");
+        assert_eq!(line(&[(waits, false), (Works, true)]), "");
+        let partial = Waits { latency_us: 4_900_000, is_partial: true };
+        assert_eq!(line(&[(partial, false)]), "GET /a waits up to 4.9 s");
     }
 }

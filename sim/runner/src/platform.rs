@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_chaos::{SelectablePod, ServiceRef};
+use squall_check::impact::CallSpan;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::disk::FileDamage;
 use squall_fault::{HostFault, Link, RuleHit, http};
@@ -110,6 +111,12 @@ pub trait Platform: Send + Sync + 'static {
     /// or `None` if the platform cannot observe them. The first call starts the observation.
     fn take_transfers(&self) -> Option<Vec<DataTransfer>> {
         None
+    }
+
+    /// Returns the calls so far, ordered by their start. Only the simulation observes them, and only in a
+    /// scenario with experiments and clients.
+    fn calls(&self) -> Vec<CallSpan> {
+        Vec::new()
     }
 
     /// Returns the number of packets sent from one host to another while their link had a fault.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use squall_record::{HttpResult, RequestRecord};
 use squall_units::Time;
 
 /// Everything that [`decide`](super::decide) needs from a scenario.
@@ -43,6 +44,17 @@ impl Default for Rules {
 }
 
 impl Rules {
+    /// Returns true if a request has no response, or a status that is neither 200 to 399 nor ignored.
+    pub(crate) fn is_error(&self, request: &RequestRecord) -> bool {
+        let is_ignored = |status| {
+            let mut clients = self.clients.iter();
+            clients.any(|it| {
+                it.name == request.client.as_str() && it.ignored_statuses.contains(&status)
+            })
+        };
+        !request.is_ok() && !matches!(request.outcome, HttpResult::Status(it) if is_ignored(it))
+    }
+
     /// Limits the quiet seconds to [`Recovery::SHORT_QUIET`].
     #[must_use]
     pub fn with_short_quiet(self) -> Self {

@@ -1,7 +1,7 @@
 //! The facts of a record that several checks share.
 
 use squall_record::{
-    Event, HttpResult, Invariant, Name, Pods, ProcessExit, ProcessLife, Property, PropertyExample,
+    Event, Invariant, Name, Pods, ProcessExit, ProcessLife, Property, PropertyExample,
     PropertyKind, RequestRecord, RunRecord, Symptom, Terminator,
 };
 
@@ -88,15 +88,8 @@ impl<'a> Run<'a> {
         self.pods.service(container.as_str())
     }
 
-    /// Returns true if a request has no response, or a status that is neither 200 to 399 nor ignored.
     pub(super) fn is_error(&self, request: &RequestRecord) -> bool {
-        let is_ignored = |status| {
-            let mut clients = self.rules.clients.iter();
-            clients.any(|it| {
-                it.name == request.client.as_str() && it.ignored_statuses.contains(&status)
-            })
-        };
-        !request.is_ok() && !matches!(request.outcome, HttpResult::Status(it) if is_ignored(it))
+        self.rules.is_error(request)
     }
 
     /// Returns a failed result with the last output of `container` until `at_us`. The symptom has

@@ -63,7 +63,7 @@ fn running_a_directory_uses_its_scenario_file_or_else_its_compose_file() {
     let directory = system("files-directory");
     let run = expect_status(&directory, "run .", 0);
     assert_contains(&err(&run), &["note: using ./compose.yaml"]);
-    assert_contains(&unwrapped(&out(&run)), &["requests fail"]);
+    assert_contains(&unwrapped(&out(&run)), &["kill web GET / fails"]);
     write(&directory, "steady.yaml", SCENARIO);
     let run = squall(&directory, &["run", "."]);
     assert_contains(&err(&run), &["note: using ./steady.yaml; pass ./compose.yaml to run"]);

@@ -39,6 +39,7 @@
 extern crate squall_test_harness;
 
 mod call_log;
+mod call_spans;
 mod calls;
 mod command_words;
 mod computation;

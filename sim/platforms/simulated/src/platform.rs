@@ -38,6 +38,7 @@ use squall_scenario::file::{self, Scenario, ScenarioStep};
 use tokio::sync::{Notify, oneshot};
 
 use crate::ContainerExec;
+use crate::call_spans::CallSpans;
 use crate::computation::Computations;
 use crate::contacts::ContactLog;
 use crate::failpoints::FailpointTable;
@@ -82,6 +83,7 @@ pub(super) struct PlatformOptions {
     pub(super) failpoints: FailpointTable,
     pub(super) hosts: HostTable,
     pub(super) guests: GuestTable,
+    pub(super) call_spans: CallSpans,
 }
 
 #[derive(Default)]
@@ -357,6 +359,10 @@ impl Platform for SimulatedPlatform {
 
     fn contacts(&self) -> Option<BTreeSet<Contact>> {
         Some(self.contacts.lock().all())
+    }
+
+    fn calls(&self) -> Vec<squall_check::impact::CallSpan> {
+        self.options.call_spans.all()
     }
 
     fn take_transfers(&self) -> Option<Vec<squall_runner::platform::DataTransfer>> {

@@ -26,6 +26,7 @@ use squall_scenario::file::{Failpoint, Scenario};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use crate::call_log::{CallLog, CallObserver};
+use crate::call_spans::CallSpans;
 use crate::calls::CallTracker;
 use crate::computation::Computations;
 use crate::failpoints::{FailpointTable, FileObserver};
@@ -88,6 +89,7 @@ struct RunObservers {
     failpoints: FailpointTable,
     hosts: HostTable,
     calls: Option<CallTracker>,
+    call_spans: Option<CallSpans>,
     guest_requests: Option<Mutex<GuestRequests>>,
     startup_times: Arc<StartupTimes>,
     computations: Computations,
@@ -184,11 +186,13 @@ impl RunObservers {
         // With the SDK, a command can request such a failpoint.
         let has_trigger = scenario.provides_sdk() || triggers.any(Failpoint::is_on_calls);
         let logs_calls = options.calls.is_some();
+        let has_experiments = scenario.phases.iter().any(|phase| phase.is_experiment);
         Self {
             journal: Arc::default(),
             preemptions: PreemptionLedger::new(scenario.system.preemptions.as_deref()),
             calls: (logs_calls || has_trigger)
                 .then(|| CallTracker::new(failpoints.clone(), logs_calls)),
+            call_spans: (has_experiments && !scenario.clients.is_empty()).then(CallSpans::default),
             guest_requests: (options.records_guest_requests && scenario.clients.is_empty())
                 .then(|| Mutex::new(GuestRequests::new(failpoints.clone()))),
             failpoints,
@@ -214,8 +218,9 @@ impl RunObservers {
         let fraction = SeededRandom::new(options.seed, "calendar").below(1_000_000_000);
         let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
         let (for_network, for_lines, journal) = (self.clone(), self.clone(), self.journal.clone());
-        let mut call_log = (observer.is_some() || self.guest_requests.is_some())
-            .then(|| CallLog::new(self.hosts.clone(), observer.is_none()));
+        let needs_all_events = observer.is_some() || self.call_spans.is_some();
+        let mut call_log = (needs_all_events || self.guest_requests.is_some())
+            .then(|| CallLog::new(self.hosts.clone(), !needs_all_events));
         Ok(Config {
             seed: options.seed,
             reseed: plan.branch.as_ref().map(|branch| (branch.name.at(), branch.name.seed)),
@@ -237,6 +242,9 @@ impl RunObservers {
                 log.record(event, |event| {
                     if let Some(requests) = &for_network.guest_requests {
                         requests.lock().record(event);
+                    }
+                    if let Some(spans) = &for_network.call_spans {
+                        spans.record(event);
                     }
                     if let Some(observer) = &mut observer {
                         observer(event);
@@ -276,6 +284,7 @@ impl RunObservers {
             failpoints: self.failpoints.clone(),
             hosts: self.hosts.clone(),
             guests,
+            call_spans: self.call_spans.clone().unwrap_or_default(),
         }
     }
 

@@ -1,8 +1,10 @@
 //! The page of a set of experiments. It begins with their list, and each links to its part of a run.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::mem::take;
 
-use squall_record::{Experiment, RunRecord, Verdict};
+use squall_record::{Experiment, RequestImpact, RunRecord, Verdict};
 
 use super::{NamedRun, anchor, sections, with_overview};
 use crate::escape::HtmlEscaped;
@@ -66,7 +68,55 @@ pub(super) fn write_list(
             HtmlEscaped(&experiments::detail(one))
         )?;
     }
+    sections::end_section(out)?;
+    write_dependencies(out, all)
+}
+
+/// Writes what the faults of each service did to each kind of request.
+fn write_dependencies(out: &mut impl Write, all: &[Experiment]) -> io::Result<()> {
+    let mut rows = Vec::from_iter(all.iter().filter(|it| it.targets.len() == 1));
+    rows.retain(|it| !it.has_no_effect() && !it.request_effects.is_empty());
+    rows.sort_by_key(|it| &it.targets);
+    let effects = rows.iter().flat_map(|it| &it.request_effects);
+    let requests = BTreeSet::from_iter(effects.map(|it| it.name.as_str()));
+    if requests.is_empty() {
+        return Ok(());
+    }
+
+    let headings = Vec::from_iter(requests.iter().map(|name| HtmlEscaped(name).to_string()));
+    let columns = ["service", "experiment"].into_iter().chain(headings.iter().map(String::as_str));
+    sections::section(out, "Requests by dependency", &Vec::from_iter(columns))?;
+
+    for group in rows.chunk_by(|one, other| one.targets == other.targets) {
+        let service = HtmlEscaped(&group[0].targets[0]);
+        let mut head = format!("<th scope=\"rowgroup\" rowspan=\"{}\">{service}</th>", group.len());
+        for one in group {
+            write!(
+                out,
+                "<tr>{}<td class=\"text\">{}</td>",
+                take(&mut head),
+                HtmlEscaped(&one.name)
+            )?;
+            for name in &requests {
+                write_effect(out, one, name)?;
+            }
+            writeln!(out, "</tr>")?;
+        }
+    }
     sections::end_section(out)
+}
+
+fn write_effect(out: &mut impl Write, experiment: &Experiment, request: &str) -> io::Result<()> {
+    let Some(effect) = experiment.request_effects.iter().find(|it| it.name == request) else {
+        return write!(out, "<td></td>");
+    };
+    let (class, _) = sections::mark(match effect.impact {
+        RequestImpact::Fails => Some(false),
+        RequestImpact::Errors { .. } | RequestImpact::Waits { .. } => None,
+        RequestImpact::Works => Some(true),
+    });
+    let text = experiments::describe_effect(experiment, effect);
+    write!(out, "<td class=\"text {class}\">{}</td>", HtmlEscaped(&text))
 }
 
 /// Links to the first run in which an experiment had the same verdict.

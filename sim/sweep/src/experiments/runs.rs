@@ -72,7 +72,11 @@ impl Runs for PooledRuns<'_> {
         }
     }
 
-    fn report(&mut self, experiment: Experiment, is_repeated: bool) {
+    fn report(&mut self, mut experiment: Experiment, is_repeated: bool) {
+        // Several faults of one service cause the same behaviour in its callers.
+        let earlier = || self.experiments.iter().flat_map(|it| &it.call_effects);
+        experiment.call_effects.retain(|effect| earlier().all(|it| it != effect));
+
         let is_same =
             |it: &Experiment| (&it.name, &it.reason) == (&experiment.name, &experiment.reason);
         if !self.experiments.iter().any(is_same) {

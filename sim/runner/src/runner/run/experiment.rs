@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use squall_check::impact;
 use squall_check::verdict::{self, Check, Rules};
 use squall_record::{Experiment, RunRecord, Verdict, micros};
 use squall_scenario::file::{Fault, PropertySchedule, ScenarioPhase};
@@ -11,6 +12,7 @@ use tokio::time::{sleep, sleep_until};
 
 use super::ScenarioRun;
 use super::ending::Ending;
+use crate::runner::notes;
 
 /// The time in which the expectations of a phase are checked, once its requests have ended.
 const CHECK_DELAY: Duration = Duration::from_millis(50);
@@ -45,11 +47,12 @@ impl ScenarioRun<'_> {
             || self.end(Ending::Experiment, &rules).await;
         let has_passed = has_ended && !self.has_failed(&rules);
 
+        let record = RunRecord { origin: notes::origin(&runner.scenario), ..self.record_so_far() };
         let experiment = Experiment {
             name: phases[part.phases.start].name.value.clone(),
             verdict: if has_passed { Verdict::Passed } else { Verdict::Inconclusive },
             reason: self.faults.coverage.lock().reason_for_no_effect(from_us),
-            ..verdict::measure_experiment(&rules, &self.record_so_far(), from_us)
+            ..impact::measure(&rules, &record, &runner.platform.calls(), from_us)
         };
         if has_passed {
             self.healed_us = None;
