@@ -274,6 +274,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-check",
                 "squall-compose",
                 "squall-container",
+                "squall-explore",
                 "squall-fault",
                 "squall-host",
                 "squall-inspect",

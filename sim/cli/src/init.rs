@@ -10,7 +10,7 @@ use squall_scenario::Scenario;
 use squall_scenario::file::is_scenario;
 use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
-use squall_testbed::{DefaultScenario, OpenError};
+use squall_testbed::DefaultScenario;
 
 use crate::context::Context;
 use crate::excerpt::reject_project;
@@ -121,13 +121,9 @@ fn default_scenario(
             "{file} is already a scenario\n  help: name a Compose file or Kubernetes manifests, or select a run with `--seed N`"
         )));
     }
-    let (default, exit) = match DefaultScenario::discover(&project) {
-        Ok(default) => (default, CommandExit::Passed),
-        Err(error @ OpenError::NoWorkingRequest(_)) => {
-            (Some(DefaultScenario::unverified(plan)), context.reject(file)(error))
-        }
-        Err(error) => return Err(context.reject(file)(error)),
-    };
+    let found = DefaultScenario::discover_for_editing(&project).map_err(context.reject(file))?;
+    let (default, error) = found.unzip();
+    let exit = error.flatten().map_or(CommandExit::Passed, context.reject(file));
     let mut scenario = match default {
         Some(default) => default.scenario(&project, true).map_err(reject_input)?,
         None => Scenario::clone(&plan.scenario),

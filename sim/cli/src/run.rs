@@ -172,10 +172,10 @@ fn note_unexpected_result(
 fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let is_shown =
         args.on == PlatformKind::Simulation && args.output.verbosity() != Verbosity::Quiet;
-    let Some(RequestHint { origin, test_service }) = hint.filter(|_| is_shown) else { return };
+    let Some(RequestHint { test_service }) = hint.filter(|_| is_shown) else { return };
     let tests = test_service.unwrap_or("SERVICE".to_owned());
     print_stderr(format_args!(
-        "help: test writes with --request 'curl -d BODY {origin}/PATH' or --test '{tests}: CMD' and `$SQUALL step`"
+        "help: test writes with --request 'curl -d BODY URL' or --test '{tests}: CMD' and `$SQUALL step`"
     ));
 }
 

@@ -1,5 +1,4 @@
-//! Finds the well-known datastores of a system, and chooses the faults that test the durability of a
-//! service that stores written values.
+//! Chooses the faults that test the durability of a service that stores written values.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,35 +8,14 @@ use std::time::Duration;
 
 use squall_compose::plan::ServicePlan;
 use squall_compose::{ComposeMount, MountSource};
-use squall_container::images::{self, ImageKind};
 use squall_fault::disk::FileDamage;
 use squall_kubernetes::plan::WorkloadKind;
-use squall_record::Implementation;
 use squall_scenario::file::{Fault, KubectlVerb, ProcessAction, ScenarioPhase, ScenarioStep};
-use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
+use squall_scenario::{OutlineUnit, PlannedSystem};
 
 use crate::experiment::{ExperimentPlanner, SECOND, on_hosts};
-use crate::services::{first_replica, is_target};
-
-/// Returns the services with a well-known server that is not a proxy and does not only monitor.
-pub(crate) fn well_known(plan: &ScenarioPlan) -> Vec<String> {
-    let is_datastore = |unit: &&OutlineUnit| {
-        let all = plan.outline.containers.iter();
-        let mut containers = all.filter(|it| it.name.split('/').next() == Some(&unit.name));
-        containers.any(|it| {
-            let is_emulated = it.implementation == Implementation::Emulator;
-            let by_image = it.image.as_deref().and_then(images::known);
-            let known = by_image.or_else(|| images::known(&it.program).filter(|_| is_emulated));
-            known.is_some_and(|it| {
-                matches!(it.kind, ImageKind::Server | ImageKind::Emulated(_))
-                    && !it.is_proxy
-                    && !it.is_monitoring
-            })
-        })
-    };
-    let units = plan.outline.units.iter().filter(|unit| is_target(plan, unit));
-    units.filter(is_datastore).map(|unit| unit.name.clone()).collect()
-}
+use crate::services::is_target;
+use crate::targets::{Replica, Target};
 
 impl ExperimentPlanner<'_> {
     /// Returns true if the service stores writes that are read back.
@@ -46,13 +24,18 @@ impl ExperimentPlanner<'_> {
             && !self.found.workload.collections.is_empty()
     }
 
-    /// Returns a power loss and a replacement of a datastore, as far as other experiments do not
+    /// Returns the power losses and the replacement of a datastore, as far as other experiments do not
     /// cover them.
-    pub(crate) fn durability(&self, unit: &OutlineUnit, is_redeployed: bool) -> Vec<ScenarioPhase> {
+    pub(crate) fn durability(
+        &self,
+        target: &Target<'_>,
+        is_redeployed: bool,
+    ) -> Vec<ScenarioPhase> {
+        let unit = target.unit;
         let (name, pod) = (slice::from_ref(&unit.name), &unit.pods[..1]);
         let replace = |step| {
             self.interrupting(
-                &format!("replace {}", first_replica(unit)),
+                &format!("replace {}", target.first().label),
                 vec![step],
                 Duration::ZERO,
                 name,
@@ -89,16 +72,13 @@ impl ExperimentPlanner<'_> {
         // with a mount may store the values compressed or encrypted.
         let has_files =
             !is_redeployed || !self.found.datastores[&unit.name].is_empty() || has_mounts;
-        let power_loss = (self.is_simulated && !shares_volume && has_files).then(|| {
-            let steps = vec![on_hosts(Fault::PowerOff, pod, Some(SECOND))];
-            self.interrupting(
-                &format!("power loss of {}", first_replica(unit)),
-                steps,
-                SECOND,
-                name,
-            )
+        let replicas = target.replicas().into_iter();
+        let replicas = replicas.filter(|_| self.is_simulated && !shares_volume && has_files);
+        let power_losses = replicas.map(|Replica { label, host }| {
+            let steps = vec![on_hosts(Fault::PowerOff, &[host], Some(SECOND))];
+            self.interrupting(&format!("power loss of {label}"), steps, SECOND, name)
         });
-        power_loss.into_iter().chain(replacement).collect()
+        power_losses.chain(replacement).collect()
     }
 
     /// Imitates `docker compose down` and `up` for a service whose data is in an anonymous volume,

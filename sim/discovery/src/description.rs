@@ -1,10 +1,9 @@
 //! Describes the default scenario.
 
 use squall_record::untrusted::{list_names, one_line, sentence};
-use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
 
-use crate::{Discovery, SelectedRequest, datastores};
+use crate::{Discovery, SelectedRequest};
 
 const LINE_CHARS_MAX: usize = 1_000;
 
@@ -12,15 +11,8 @@ const LINE_CHARS_MAX: usize = 1_000;
 const NAMED_MAX: usize = 2;
 
 /// Returns a paragraph with the requests and what limits the result, and one with the details.
-pub(crate) fn describe(plan: &ScenarioPlan, found: &Discovery) -> String {
+pub(crate) fn describe(found: &Discovery) -> String {
     let mut summary = vec![requests(found)];
-    let is_reached = |name: &String| found.calls.iter().any(|(_, callee)| callee == name);
-    let stores = datastores::well_known(plan);
-    if found.workload.collections.is_empty() && !stores.is_empty() && !stores.iter().any(is_reached)
-    {
-        summary
-            .push(format!("No request reaches {}, so the run cannot pass.", stores.join(" or ")));
-    }
     summary.extend(found.notes.iter().cloned());
     let details = found.requests.iter().map(|SelectedRequest { url, host, services, .. }| {
         let host = host.as_ref().map(|host| format!(" (Host: {host})")).unwrap_or_default();

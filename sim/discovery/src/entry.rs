@@ -30,6 +30,8 @@ pub(crate) struct EntryPoint {
     pub(crate) target_port: u16,
     /// The paths to try, the most promising first. Never empty.
     pub(crate) paths: Vec<String>,
+    /// The paths of the user's examples that are certain to be meant for this entry point.
+    pub(crate) examples: Vec<String>,
     /// Whether this is tried only if no external entry point works.
     pub(crate) is_internal: bool,
 }
@@ -98,7 +100,15 @@ impl EntryPoint {
         let scheme = if [443, 8443].contains(&target_port) { "https" } else { "http" };
         let paths = std::iter::once("/".to_owned()).chain(paths).collect();
         let origin = format!("{scheme}://{address}:{port}");
-        Self { origin, host: None, names: Vec::new(), target_port, paths, is_internal: false }
+        Self {
+            origin,
+            host: None,
+            names: Vec::new(),
+            target_port,
+            paths,
+            examples: Vec::new(),
+            is_internal: false,
+        }
     }
 
     /// Returns this entry point as seen through a route, whose backend serves `backend_paths`.

@@ -56,6 +56,7 @@ impl Examples {
             let path = Some(&request.path).filter(|path| is_load && is_valid_path(plan, path));
             let indices = candidates(&entries, origin);
             let is_named = indices.len() < entries.len();
+            let is_certain = indices.len() == 1;
             for index in indices {
                 let entry = &mut entries[index];
                 entry.is_internal &= !is_named;
@@ -63,6 +64,7 @@ impl Examples {
                 if let Some((name, port)) = origin.loopback_name.as_ref().zip(port) {
                     entry.host.get_or_insert_with(|| format!("{name}:{port}"));
                 }
+                entry.examples.extend(path.filter(|_| is_certain).cloned());
                 entry.paths.extend(path.filter(|path| !entry.paths.contains(*path)).cloned());
             }
         }

@@ -14,9 +14,14 @@
 //! | `crash_loop` | ends the run early if a container keeps crashing |
 //! | `startup_race` | delays services that start before their dependencies |
 //! | `select` | chooses the requests, and derives timing and dependencies |
+//! | `software` | recognizes datastores and proxies by their programs |
+//! | `replicas` | finds identical replicas, and the clusters among them |
+//! | `negative_control` | the result if no request needs a datastore |
 //! | `scenario`, `clients`, `description` | assemble the scenario |
 //! | `experiment` | builds the phase of one experiment |
-//! | `services` | kills, partitions, outages and redeploys |
+//! | `targets` | the services that experiments target, and their callers |
+//! | `services` | kills, partitions and redeploys |
+//! | `outages` | dependencies that are down or hang for a long time |
 //! | `datastores` | the faults of services that store writes |
 //! | `write_calls` | finds the calls that a write causes, and chooses their faults |
 //! | `outside` | clients that disconnect, and third parties that never respond |
@@ -28,13 +33,18 @@ mod description;
 mod entry;
 mod examples;
 mod experiment;
+mod negative_control;
+mod outages;
 mod outside;
 mod probe;
+mod replicas;
 mod run;
 mod scenario;
 mod select;
 mod services;
+mod software;
 mod startup_race;
+mod targets;
 mod transport;
 mod write_calls;
 
@@ -63,6 +73,11 @@ pub struct Discovery {
     datastores: BTreeMap<String, BTreeSet<String>>,
     /// The calls that every write to a collection causes, in the order in which they are tested.
     write_calls: Vec<write_calls::WriteCall>,
+    replicas: Vec<replicas::Replicas>,
+    /// One line for each entry point that has responded.
+    entry_points: Vec<String>,
+    /// True once the negative control has run, and has not passed.
+    pub needs_datastores: bool,
     /// See [`squall_record::RunRecord::completed_jobs`].
     completed_jobs: BTreeSet<String>,
     /// The time until all containers were ready.
@@ -93,13 +108,6 @@ struct SelectedRequest {
     is_redirect: bool,
     /// The services that the request reached. Empty if it was not verified.
     services: Vec<String>,
-}
-
-/// Returns the origin of the plan's first client, or else of the system's first entry point.
-pub fn main_origin(plan: &ScenarioPlan) -> Option<String> {
-    let request = plan.scenario.clients.iter().flat_map(|client| client.requests()).next();
-    let entry = || entry::entry_points(plan).into_iter().next().map(|entry| entry.origin);
-    request.map(|request| request.url.value.origin()).or_else(entry)
 }
 
 impl Discovery {

@@ -58,7 +58,7 @@ impl ExperimentPlanner<'_> {
 
     /// Resolves the external names of each service to a host that accepts connections and never responds.
     pub(crate) fn third_parties(&self) -> Vec<ScenarioPhase> {
-        let experiments = self.targets().into_iter().filter_map(|unit| {
+        let experiments = self.units().into_iter().filter_map(|unit| {
             let patterns = self.found.third_parties.get(&unit.name)?.clone();
             let name = format!(
                 "{} never responds to {}",

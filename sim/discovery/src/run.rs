@@ -24,6 +24,7 @@ use tokio::time::Instant;
 
 use crate::entry::{self, EntryPoint};
 use crate::probe::{CLIENT, ProbeResults, ProbedPath, Prober};
+use crate::replicas::Replicas;
 use crate::{Discovery, Examples, crash_loop, select, write_calls};
 
 /// The seed of every discovery run, so that a project has only one default scenario.
@@ -96,7 +97,9 @@ pub fn discover(
     let state = Arc::new(DiscoveryState { traffic, ..DiscoveryState::default() });
     let entries = examples.entry_points(plan);
     let mut scenario = Scenario::clone(&plan.scenario);
+    let replicas = Replicas::candidates(plan);
     scenario.description = None;
+    scenario.roles = replicas.iter().flat_map(Replicas::roles).collect();
     scenario.phases =
         vec![ScenarioPhase::new("discovery", PhaseLength::For(Duration::from_millis(1)))];
     let program =
@@ -130,6 +133,9 @@ pub fn discover(
         let mut discovery = select::select(plan, &entries, results, &state.traffic, evidence);
         discovery.system_startup = up_after;
         discovery.write_calls = write_calls::find(plan, &calls.lock(), &state.activities.lock());
+        let confirmed =
+            replicas.into_iter().filter_map(|it| it.confirm(plan, &discovery, &record.leaders));
+        discovery.replicas = confirmed.collect();
         return Ok(DiscoveryOutcome::Found(Box::new(discovery)));
     }
     let mut notes = Vec::new();
@@ -201,12 +207,21 @@ fn setup_error(record: &RunRecord) -> Option<String> {
     Some(format!("the setup failed: {}", check.detail))
 }
 
-fn inconclusive(plan: &ScenarioPlan, mut record: RunRecord, cause: String) -> DiscoveryOutcome {
+fn inconclusive(plan: &ScenarioPlan, record: RunRecord, cause: String) -> DiscoveryOutcome {
+    DiscoveryOutcome::NoWorkingRequest(Box::new(into_inconclusive(plan, record, cause)))
+}
+
+/// Replaces the results of a record with `cause`, and masks it.
+pub(crate) fn into_inconclusive(
+    plan: &ScenarioPlan,
+    mut record: RunRecord,
+    cause: String,
+) -> RunRecord {
     record.summary.unsupported.push(cause);
     record.summary.invariants.clear();
     record.summary.phases.clear();
     plan.secrets.mask(&mut record);
-    DiscoveryOutcome::NoWorkingRequest(Box::new(record))
+    record
 }
 
 /// Describes the results of failed requests, with the log errors of the hosts that did not

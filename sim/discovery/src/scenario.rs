@@ -9,7 +9,8 @@ use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, ExitRule, PhaseLength, Scen
 use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::experiment::{ExperimentPlanner, SECOND, round_up};
-use crate::{Discovery, clients, datastores, description};
+use crate::replicas::Replicas;
+use crate::{Discovery, clients, description};
 
 /// The shortest warm-up in the simulation, and on a real platform.
 const WARM_UP_MIN: Duration = Duration::from_secs(2);
@@ -28,7 +29,10 @@ impl Discovery {
         is_simulated: bool,
     ) -> Result<Scenario, Diagnostics> {
         let allows_writes = is_simulated || plan.permissions.allows_writes;
-        let found = &if allows_writes { self.clone() } else { self.without_writes() };
+        let mut found = if allows_writes { self.clone() } else { self.without_writes() };
+        // Only the simulation can infer a leader.
+        found.replicas.retain(|it| is_simulated || !it.has_leader);
+        let found = &found;
         let (clients, invariants) = clients::all(plan, found)?;
         let planner = ExperimentPlanner { plan, found, clients: &clients, is_simulated };
         // Other seeds and platforms may be slower.
@@ -42,12 +46,13 @@ impl Discovery {
         system.startup_timeout =
             round_up(found.system_startup * 2, SECOND).max(DEFAULT_STARTUP_TIMEOUT);
         let mut scenario = Scenario {
-            description: Some(description::describe(plan, found)),
+            description: Some(description::describe(found)),
             system,
             allow_ineffective_faults: true,
             clients,
             phases,
             invariants,
+            roles: found.replicas.iter().flat_map(Replicas::roles).collect(),
             ..Scenario::clone(&plan.scenario)
         };
         // A job may complete after the warm-up.
@@ -61,10 +66,7 @@ impl Discovery {
             // One power loss must find every write that was acknowledged before it was synced.
             scenario.system.discard_unsynced = UnsyncedDiscard::All;
         }
-        // Writes that are read back cannot pass without the services that store them.
-        let mut tested = datastores::well_known(plan);
-        tested.retain(|_| found.workload.collections.is_empty());
-        let tested = Vec::from_iter(tested.into_iter().map(Into::into));
+        let tested = Vec::from_iter(found.unproven_datastores(plan).into_iter().map(Into::into));
         scenario.negative_control = (!tested.is_empty()).then_some(tested);
         Ok(scenario)
     }
@@ -87,23 +89,27 @@ impl ExperimentPlanner<'_> {
     /// Returns all experiments, those that are most likely to fail first.
     fn experiments(&self) -> Vec<ScenarioPhase> {
         let (datastores, others): (Vec<_>, Vec<_>) =
-            self.targets().into_iter().partition(|unit| self.is_datastore(unit));
+            self.targets().into_iter().partition(|it| self.is_datastore(it.unit));
         let (redeploys, redeployed) = self.redeploys();
+
         let mut all = vec![self.no_faults()];
         all.extend(self.concurrent_writes());
-        for unit in &datastores {
-            all.push(self.kill(unit));
-            all.extend(self.durability(unit, redeployed.contains(&unit.name)));
+        for target in &datastores {
+            all.extend(self.kills(target));
+            all.extend(self.durability(target, redeployed.contains(&target.unit.name)));
         }
-        all.extend(others.iter().map(|unit| self.kill(unit)));
+        all.extend(others.iter().flat_map(|target| self.kills(target)));
         all.extend(self.partitions());
         all.extend(self.call_faults());
         all.extend(redeploys);
+        all.extend(self.restarts_without_dependencies());
         if self.is_simulated {
             all.extend(self.disconnects());
             all.extend(self.third_parties());
+            all.extend(self.hangs());
             all.extend(self.outages());
         }
+
         let mut names = BTreeSet::new();
         for phase in &mut all {
             let name = phase.name.value.clone();

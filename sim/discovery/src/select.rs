@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use squall_inspect::TrafficLog;
+use squall_record::untrusted::list_names;
 use squall_record::{Event, HttpResult, Name, Pods, RunRecord, State, pod_name};
 use squall_runner::evidence::Evidence;
 use squall_scenario::ScenarioPlan;
@@ -13,6 +14,7 @@ use squall_scenario::ScenarioPlan;
 use crate::entry::EntryPoint;
 use crate::probe::{ProbeResults, ProbedPath};
 use crate::run::describe_failures;
+use crate::services::NAMED_MAX;
 use crate::{Discovery, SelectedRequest};
 
 /// A start is expensive from this sum of the startup times, which the simulation derives from the amount of
@@ -78,6 +80,9 @@ pub(crate) fn select(
         calls,
         datastores,
         write_calls: Vec::new(),
+        replicas: Vec::new(),
+        needs_datastores: false,
+        entry_points: describe_entries(entries, &results.paths, &service),
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
         warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),
@@ -97,7 +102,29 @@ pub(crate) fn select(
     }
 }
 
-/// Repeatedly selects the request that reaches the most services that are not reached yet.
+/// Describes each entry point that has responded: `http://localhost:8000 (api): GET /, GET /health`.
+fn describe_entries(
+    entries: &[EntryPoint],
+    paths: &[ProbedPath],
+    service: &dyn Fn(&Name) -> Option<String>,
+) -> Vec<String> {
+    let described = entries.iter().enumerate().filter_map(|(index, entry)| {
+        let own = paths.iter().filter(|path| path.entry == index && path.has_response());
+        let service = own.clone().find_map(|path| service(path.traces.first()?.first()?))?;
+
+        let host = entry.host.as_ref().map(|host| format!(", Host: {host}")).unwrap_or_default();
+        let working =
+            Vec::from_iter(own.filter(|path| path.works()).map(|it| format!("GET {}", it.path)));
+        let working = match list_names(working.into_iter(), NAMED_MAX) {
+            names if names.is_empty() => "no known request works".to_owned(),
+            names => names,
+        };
+        Some(format!("{} ({service}{host}): {working}", entry.origin))
+    });
+    described.collect()
+}
+
+/// Repeatedly selects the request that reaches the most services that are not reached yet. The user's examples follow.
 fn cover<'a>(
     mut candidates: Vec<RequestCandidate<'a>>,
     entries: &[EntryPoint],
@@ -107,6 +134,8 @@ fn cover<'a>(
     if !candidates.iter().all(is_unsuitable) {
         candidates.retain(|one| !is_unsuitable(one));
     }
+    let is_example =
+        |one: &RequestCandidate<'_>| entries[one.probed.entry].examples.contains(&one.probed.path);
     let (mut selected, mut covered) = (Vec::new(), BTreeSet::new());
     loop {
         let gains = |one: &RequestCandidate<'_>| {
@@ -119,9 +148,9 @@ fn cover<'a>(
         let best = candidates.iter().enumerate().min_by_key(|(_, one)| {
             (Reverse(gain(one)), is_redirect(one.probed), Reverse(gains(one).into_iter().max()))
         });
-        let Some((index, _)) = best.filter(|(_, one)| selected.is_empty() || gain(one) > 0) else {
-            break;
-        };
+        let best =
+            best.filter(|(_, one)| selected.is_empty() || gain(one) > 0).map(|(index, _)| index);
+        let Some(index) = best.or_else(|| candidates.iter().position(is_example)) else { break };
         let best = candidates.remove(index);
         covered.extend(best.samples.concat());
         // Users do not call the Services behind the first one.

@@ -19,8 +19,8 @@ use squall_scenario::file::{
 use crate::experiment::{ExperimentPlanner, experiment, located, on_hosts, step};
 use crate::services::is_target;
 
-/// Maximum number of experiments. `squall sweep --each-call` tests all faults of all calls.
-const EXPERIMENTS_MAX: usize = 8;
+/// Maximum number of faults. `squall sweep --each-call` tests all faults of all calls.
+const FAULTS_MAX: usize = 8;
 
 /// How long a failpoint waits for its call. It exceeds the pause between two writes.
 const WAIT: Duration = Duration::from_secs(3);
@@ -98,16 +98,39 @@ pub(crate) fn find(
 }
 
 impl ExperimentPlanner<'_> {
-    /// Returns the experiments in which one call of a write fails.
+    /// Returns the experiments in which one call of a write fails at a time. The calls between the same
+    /// services share an experiment.
     pub(crate) fn call_faults(&self) -> Vec<ScenarioPhase> {
         let mut kinds = vec![ResponseLost, RequestLost, CalleeKilled, CallerKilled];
         kinds.retain(|_| self.is_simulated && !self.found.workload.writers.is_empty());
         let calls = &self.found.write_calls;
         let all = kinds.into_iter().flat_map(|kind| calls.iter().map(move |call| (kind, call)));
-        all.take(EXPERIMENTS_MAX).map(|(kind, call)| self.call_fault(kind, call)).collect()
+
+        let mut experiments: Vec<(String, Vec<ScenarioStep>, Duration)> = Vec::new();
+        for (kind, call) in all.take(FAULTS_MAX) {
+            let (name, step, duration) = self.call_fault(kind, call);
+            match experiments.iter_mut().find(|(other, ..)| *other == name) {
+                Some((_, steps, length)) => {
+                    steps.push(ScenarioStep { at: *length, ..step });
+                    *length += duration;
+                }
+                None => experiments.push((name, vec![step], duration)),
+            }
+        }
+
+        let phases = experiments.into_iter().map(|(name, steps, length)| ScenarioPhase {
+            steps,
+            ..experiment(&name, PhaseLength::For(length))
+        });
+        phases.collect()
     }
 
-    fn call_fault(&self, kind: CallFaultKind, call: &WriteCall) -> ScenarioPhase {
+    /// Returns the name of the experiment, its step, and the time until that has ended.
+    fn call_fault(
+        &self,
+        kind: CallFaultKind,
+        call: &WriteCall,
+    ) -> (String, ScenarioStep, Duration) {
         let [caller, callee] =
             [&call.caller, &call.callee].map(|it| if it == ANY { "a replica" } else { it });
         let (name, killed) = match kind {
@@ -149,7 +172,6 @@ impl ExperimentPlanner<'_> {
             delay: None,
             is_optional: true,
         };
-        let steps = vec![ScenarioStep { when: Some(failpoint), ..action }];
-        ScenarioPhase { steps, ..experiment(&name, PhaseLength::For(WAIT + duration)) }
+        (name, ScenarioStep { when: Some(failpoint), ..action }, WAIT + duration)
     }
 }

@@ -13,6 +13,7 @@ use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::{GeneratedWorkload, LinkEnd, Located, RoleRule};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
+pub use leaders::common_prefix;
 pub use replicas::ReplicaSet;
 
 /// The topology of the system under test.

@@ -1,15 +1,21 @@
 //! The default scenario of a project: runs discovery in a child process.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use squall_check::verdict::{Control, ControlResult};
 use squall_discovery::{Discovery, DiscoveryOutcome, StartupRace};
+use squall_explore::BASELINE_SEED;
 use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::RunRecord;
+use squall_runner::RunOptions;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::child::{Progress, Reporter};
 use crate::examples::credentials;
+use crate::run::simulate_control;
 use crate::{OpenError, Project, fingerprint, preliminary, project};
 
 /// A system, and the requests that work against it.
@@ -18,31 +24,53 @@ pub struct DefaultScenario {
     pub(crate) discovery: Discovery,
 }
 
+/// The result of discovery, followed by the record of its negative control if that has passed.
+type Outcome = (DiscoveryOutcome, Option<Box<RunRecord>>);
+
 impl DefaultScenario {
-    /// Runs discovery if the scenario needs it. After a startup race, repeats it with a delay.
+    /// Runs discovery if the scenario needs it. Fails if the experiments could show nothing.
     pub fn discover(project: &Project) -> Result<Option<Self>, OpenError> {
+        match Self::discover_for_editing(project)? {
+            Some((_, Some(error))) => Err(error),
+            found => Ok(found.map(|(default, _)| default)),
+        }
+    }
+
+    /// Like [`Self::discover`], but returns the scenario together with the reason why it could show nothing.
+    /// After a startup race, it repeats discovery with a delay.
+    pub fn discover_for_editing(
+        project: &Project,
+    ) -> Result<Option<(Self, Option<OpenError>)>, OpenError> {
         if !project.needs_discovery() {
             return Ok(None);
         }
         project.check_sandbox()?;
-        let (plan, programs) = (project.base().clone(), &project.programs);
-        let outcome = run(&plan, project)?;
-        if let DiscoveryOutcome::NoWorkingRequest(record) = &outcome
+
+        let mut plan = project.base().clone();
+        let mut outcome = run(&plan, project)?;
+        if let (DiscoveryOutcome::NoWorkingRequest(record), _) = &outcome
             && let Some(race) = StartupRace::find(record)
-            && let Ok(plan) = project::plan(race.avoid(&plan), programs)
-            && let DiscoveryOutcome::Found(mut discovery) = run(&plan, project)?
+            && let Ok(delayed) = project::plan(race.avoid(&plan), &project.programs)
+            && let (DiscoveryOutcome::Found(mut discovery), control) = run(&delayed, project)?
         {
             race.report(&mut discovery);
-            return Ok(Some(Self { plan, discovery: *discovery }));
+            plan = delayed;
+            outcome = (DiscoveryOutcome::Found(discovery), control);
         }
-        match outcome {
-            DiscoveryOutcome::Found(discovery) => Ok(Some(Self { plan, discovery: *discovery })),
-            DiscoveryOutcome::NoWorkingRequest(record) => Err(OpenError::NoWorkingRequest(record)),
-        }
+
+        let (default, record) = match outcome {
+            (DiscoveryOutcome::Found(discovery), control) => {
+                (Self { plan, discovery: *discovery }, control)
+            }
+            (DiscoveryOutcome::NoWorkingRequest(record), _) => {
+                (Self::unverified(&plan), Some(record))
+            }
+        };
+        Ok(Some((default, record.map(OpenError::NoWorkingRequest))))
     }
 
     /// Returns a scenario whose request is not known to work.
-    pub fn unverified(plan: &ScenarioPlan) -> Self {
+    pub(crate) fn unverified(plan: &ScenarioPlan) -> Self {
         Self { plan: plan.clone(), discovery: Discovery::unverified(plan) }
     }
 
@@ -53,6 +81,7 @@ impl DefaultScenario {
         let mut scenario = result.map_err(|errors| self.plan.secrets.masked_errors(errors))?;
         if project.selection.explore {
             scenario.replace_experiments();
+            scenario.roles.clear();
             scenario.system.discard_unsynced = self.plan.scenario.system.discard_unsynced;
         }
         Ok(scenario)
@@ -73,8 +102,8 @@ pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
     }
 }
 
-/// Runs discovery unless its result is cached, and prints the requests that failed.
-fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenError> {
+/// Runs discovery and its negative control unless their result is cached, and prints the requests that failed.
+fn run(plan: &ScenarioPlan, project: &Project) -> Result<Outcome, OpenError> {
     let variables = plan.client_variables(&plan.inputs.directory);
     let examples = &project.examples.examples;
     let credentials = credentials(&examples.requests);
@@ -100,21 +129,53 @@ fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenE
     // The result contains the credentials of the examples.
     let is_cached = project.is_from_files && credentials.is_none();
     let key = is_cached.then(|| cache_key(plan, project, &variables)).flatten();
-    let is_reusable = |it: &DiscoveryOutcome| matches!(it, DiscoveryOutcome::Found(it) if it.unsupported.is_empty());
+    let is_reusable = |it: &Outcome| matches!(it, (DiscoveryOutcome::Found(it), None) if it.unsupported.is_empty());
     let outcome = preliminary::cached("discovery", key, is_reusable, || {
-        preliminary::run(&*project.frontend, "starting the system", simulate)
+        let mut outcome = preliminary::run(&*project.frontend, "starting the system", simulate)?;
+        let control = match &mut outcome {
+            DiscoveryOutcome::Found(found) => run_negative_control(plan, project, found)?,
+            DiscoveryOutcome::NoWorkingRequest(_) => None,
+        };
+        Ok::<_, String>((outcome, control))
     });
 
     let outcome = outcome.map_err(|error| {
         let error = plan.secrets.masked(&error);
         OpenError::Simulator(format!("the run that looks for working requests failed: {error}"))
     })?;
-    if let DiscoveryOutcome::Found(found) = &outcome {
+    if let (DiscoveryOutcome::Found(found), _) = &outcome {
         for text in &found.evidence {
             project.frontend.print(&format!("warning: a request fails without faults: {text}"));
         }
     }
     Ok(outcome)
+}
+
+/// Sends the requests of `found` while the datastores are stopped. Returns the record if all of them succeed.
+fn run_negative_control(
+    plan: &ScenarioPlan,
+    project: &Project,
+    found: &mut Discovery,
+) -> Result<Option<Box<RunRecord>>, String> {
+    if found.unproven_datastores(plan).is_empty() {
+        return Ok(None);
+    }
+    // An invalid scenario is reported when it is planned for its runs.
+    let scenario = found.scenario(plan, true);
+    let Ok(planned) = scenario.and_then(|it| project::plan(it, &project.programs)) else {
+        return Ok(None);
+    };
+    let control = planned.control(Control::Negative { command_timeout: Duration::ZERO });
+
+    let record = preliminary::run(&*project.frontend, "stopping the datastores", |_| {
+        let options = RunOptions { seed: BASELINE_SEED, ..RunOptions::default() };
+        let record = simulate_control(&control, &options)?;
+        let passes = ControlResult::new(&control.rules(), &record).passes;
+        Ok(passes.then(|| Box::new(found.without_datastores(&control, record))))
+    })?;
+
+    found.needs_datastores = record.is_none();
+    Ok(record)
 }
 
 fn cache_key(

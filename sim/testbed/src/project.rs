@@ -34,8 +34,6 @@ pub struct Project {
 
 /// What a user needs to give an example of a write.
 pub struct RequestHint {
-    /// The URL of the system's entry point, without a path.
-    pub origin: String,
     pub test_service: Option<String>,
 }
 
@@ -181,10 +179,13 @@ impl Project {
         let (plan, scenario) = (self.base(), &self.base().scenario);
         let checks_writes = scenario.invariants.iter().any(|one| one.checks_history());
         let lacks_writes = scenario.is_generated() && !plan.provides_sdk() && !checks_writes;
-        let origin = lacks_writes.then(|| squall_discovery::main_origin(plan))??;
+        if !lacks_writes || scenario.clients.is_empty() {
+            return None;
+        }
+
         let directory = &plan.inputs.directory;
         let tests = scenario.test_services(&[], directory, &self.programs.source(directory));
-        Some(RequestHint { origin, test_service: tests.into_iter().next().map(|(name, _)| name) })
+        Some(RequestHint { test_service: tests.into_iter().next().map(|(name, _)| name) })
     }
 }
 

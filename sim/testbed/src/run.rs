@@ -171,6 +171,9 @@ impl PlannedRun {
     }
 }
 
-fn simulate_control(plan: &ScenarioPlan, options: &RunOptions) -> Result<RunRecord, RunError> {
+pub(crate) fn simulate_control(
+    plan: &ScenarioPlan,
+    options: &RunOptions,
+) -> Result<RunRecord, RunError> {
     simulated::run_unmasked(plan, exec, options, Arc::new(()), None)
 }

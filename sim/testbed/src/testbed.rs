@@ -32,7 +32,7 @@ pub struct Testbed(Project);
 pub enum OpenError {
     #[error(transparent)]
     Invalid(#[from] Diagnostics),
-    /// The record of a discovery run in which no request worked.
+    /// The record of a discovery run in which no request worked, or none that needs a datastore.
     #[error("{}", describe_discovery(&.0.summary))]
     NoWorkingRequest(Box<RunRecord>),
     /// The local machine denies the sandbox, or the discovery run has no result.

@@ -6,10 +6,12 @@ import socket
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from queue import Queue
 
 BUG, FIXED = os.environ["BUG"], "FIXED" in os.environ
+queue = Queue()
 slots = threading.Semaphore(3)
-jobs, dead = [], []
+jobs, dead, done = [], [], []
 
 
 def call(host, timeout):
@@ -29,6 +31,29 @@ def finish(job):
             time.sleep(1)
 
 
+def consume():
+    """Ends at its first error."""
+    while True:
+        job = queue.get()
+        try:
+            call("backend", 1)
+        except OSError:
+            if not FIXED:
+                raise
+        done.append(job)
+
+
+def connect():
+    """Is called only at startup. The fix is to exit, so that the container is restarted."""
+    try:
+        call("backend", 1)
+        return True
+    except OSError:
+        if FIXED:
+            raise
+        return False
+
+
 class Handler(BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
@@ -42,6 +67,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         job = json.loads(self.rfile.read(int(self.headers["content-length"])))
+        if BUG == "stalled":
+            queue.put(job)
+            return self.reply(201, job)
         jobs.append(job := {**job, "status": "pending"})
         self.reply(201, job)
         finish(job)
@@ -51,6 +79,10 @@ class Handler(BaseHTTPRequestHandler):
             return self.reply(404, {})
         if BUG == "job":
             return self.reply(200, jobs)
+        if BUG == "stalled":
+            return self.reply(200, done[: int(os.environ.get("LIMIT", 1000))])
+        if BUG == "connect-once":
+            return self.reply(200 if is_connected else 503, "no connection")
         if not slots.acquire(timeout=1):
             return self.reply(503, "no free slot")
         try:
@@ -68,6 +100,15 @@ class Handler(BaseHTTPRequestHandler):
                 call("api.example.com", 0.5 if FIXED else None)
             except OSError:
                 pass
+        elif BUG == "no-timeout":
+            call("backend", 8 if FIXED else None)
+        elif BUG == "retries":  # has no pause between attempts
+            for _ in range(4):
+                try:
+                    call("backend", 1)
+                    break
+                except OSError:
+                    time.sleep(0.5 if FIXED else 0)
         elif BUG == "outage":  # stops calling after 15 failures that span a minute
             try:
                 if len(dead) > 15 and dead[-1] - dead[0] > 60 and not FIXED:
@@ -80,4 +121,6 @@ class Handler(BaseHTTPRequestHandler):
         self.reply(200, {})
 
 
+is_connected = BUG == "connect-once" and connect()
+threading.Thread(target=consume, daemon=True).start()
 ThreadingHTTPServer(("", 8000), Handler).serve_forever()

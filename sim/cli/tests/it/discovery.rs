@@ -76,6 +76,28 @@ fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
 }
 
 #[test]
+fn run_stops_before_the_experiments_if_no_request_needs_the_datastore() {
+    // Only its command shows that the second image is a datastore.
+    let services = WEB.replace("depends_on: [api], ", "")
+        + ", store: {image: corp/store, command: postgres, x-squall: {use: postgres}, \
+           environment: {POSTGRES_PASSWORD: hunter2x}}";
+    let project = project("static", &services, "server { listen 80; location / { return 200; } }");
+
+    let text = unwrapped(&out(&expect_status(&project, "run .", 2)));
+    assert_contains(
+        &text,
+        &["also works without store", "--request", "http://localhost:80 (web): GET /"],
+    );
+    assert!(!text.contains("kill"), "{text}");
+
+    expect_status(&project, "init", 2);
+    assert_contains(
+        &read(&project, "scenario.yaml"),
+        &["experiment: kill store", "negative_control"],
+    );
+}
+
+#[test]
 fn warm_up_covers_a_server_that_starts_slowly() {
     let services = "api: {image: nginx, x-squall: {use: emulator}, ports: ['80:80'], \
                     command: [sh, -c, \"sleep 20; exec nginx -g 'daemon off;'\"]}";

@@ -8,7 +8,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::{
     assert_contains, command, directory_with, edit, err, expect_error, expect_status,
-    nginx_directory, out, out_json, read, run, squall, unwrapped,
+    nginx_directory, out, out_json, read, run, run_unwrapped, squall, unwrapped, write,
 };
 
 const SCENARIO: &str = "scenario: s
@@ -35,7 +35,7 @@ fn each_experiment_has_a_line_and_a_failure_replays_alone() {
     let project = nginx_directory("experiments", &[("s.yaml", SCENARIO)]);
     let text = run(&project, "run s.yaml --keep-going --jobs 1 --junit j.xml --record r.json", 1);
     let parts = [
-        "ok calm slow pause requests wait up to ",
+        "ok calm ok pause FAIL",
         "FAIL kill success was ",
         "ok restart",
         "skip idle partition",
@@ -163,7 +163,7 @@ fn project(bug: &str) -> PathBuf {
         "services:
   backend: {{image: nginx, x-squall: {{use: emulator}}}}
   api: {{image: 'python:3.11-slim', x-squall: {{use: installed}}, command: python3 -S /app.py, init: true,
-    volumes: ['./app.py:/app.py:ro'], environment: {{BUG: {bug}}}, ports: ['8000:8000']}}"
+    restart: always, depends_on: [backend], volumes: ['./app.py:/app.py:ro'], environment: {{BUG: {bug}}}, ports: ['8000:8000']}}"
     );
     let files = [("compose.yaml", &*compose), ("app.py", include_str!("../experiments/app.py"))];
     directory_with(&format!("experiments-{bug}"), &files)
@@ -218,4 +218,109 @@ fn client_that_gives_up_in_a_long_outage_is_found() {
 fn accepted_work_that_is_never_finished_is_found() {
     let request = ["--request", r#"curl --json '{"name":"x"}' localhost:8000/"#];
     assert_finds("job", "kill backend", &request, &["never finished", "backend"]);
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn service_that_connects_only_at_startup_is_found() {
+    let parts = ["`GET /` fails: 503 \"no connection\""];
+    assert_finds("connect-once", "restart api without backend", &[], &parts);
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn missing_timeout_and_immediate_retries_are_described_and_pass() {
+    let lines = [
+        ("no-timeout", "a call from api to backend is still waiting after 2 min"),
+        ("retries", "api makes 4 calls to backend per request, with no pause between them"),
+    ];
+    for (bug, line) in lines {
+        let project = project(bug);
+        let report = || {
+            let output = squall(&project, &["run", ".", "--experiment", "backend hangs for 2 min"]);
+            assert_eq!(output.status.code(), Some(0), "{}", out(&output));
+            unwrapped(&out(&output))
+        };
+
+        assert_contains(&report(), &[line]);
+        edit(&project, "compose.yaml", "{BUG", "{FIXED: 1, BUG");
+        assert!(!report().contains(line));
+    }
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn control_distinguishes_a_stalled_consumer_from_a_truncated_list() {
+    let scenario = "scenario: s
+system: {compose: compose.yaml}
+clients:
+  - {name: writer, post: 'http://localhost:8000/', json: {name: 'item${id}'}, rate: 2/s, operation: {f: add, value: 'item${id}'}}
+  - {name: reader, get: 'http://localhost:8000/', rate: 1/s, operation: {f: read, value: '$[*].name'}}
+phases: [{phase: a, for: 1s, load: off}, {phase: b, for: 6s, load: on, steps: [{at: 2s, kill: backend, for: 2s}]}]
+invariants: [set: {lag: 2s, allow_truncated_reads: true}]
+recovery: false";
+    let project = project("stalled");
+    write(&project, "s.yaml", scenario);
+    assert_contains(&run_unwrapped(&project, "run s.yaml", 1), &["acknowledged writes were lost"]);
+
+    edit(&project, "compose.yaml", "{BUG", "{FIXED: 1, BUG");
+    expect_status(&project, "run s.yaml", 0);
+    edit(&project, "compose.yaml", "{FIXED", "{LIMIT: 5, FIXED");
+    assert_contains(
+        &run_unwrapped(&project, "run s.yaml", 2),
+        &["no read returns more than 5 items"],
+    );
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+#[ignore = "takes a minute"]
+fn cluster_is_tested_through_its_leader_and_a_follower() {
+    for (bug, failing) in
+        [("leader", "kill node-leader"), ("follower", "kill node-follower"), ("none", "")]
+    {
+        let nodes = (1..=3).map(|number| {
+            let ports = if number == 1 { "'8000:8000'" } else { "" };
+            format!(
+                "  node{number}: {{image: 'python:3.11-slim', x-squall: {{use: installed}}, command: python3 -S /app.py node{number}, \
+                 init: true, volumes: ['./app.py:/app.py:ro', /data], environment: {{BUG: {bug}}}, ports: [{ports}]}}\n"
+            )
+        });
+        let compose = format!("services:\n{}", String::from_iter(nodes));
+        let files =
+            [("compose.yaml", &*compose), ("app.py", include_str!("../experiments/cluster.py"))];
+        let project = directory_with(&format!("experiments-cluster-{bug}"), &files);
+
+        for experiment in ["kill node-leader", "kill node-follower"] {
+            let request = r#"curl --json '{"name":"x"}' localhost:8000/"#;
+            let output =
+                squall(&project, &["run", ".", "--request", request, "--experiment", experiment]);
+            assert_eq!(
+                output.status.code(),
+                Some(i32::from(experiment == failing)),
+                "{}",
+                out(&output)
+            );
+        }
+    }
+}
+
+#[test]
+fn identical_services_share_their_experiments() {
+    let project = nginx_directory("experiments-identical", &[]);
+    let node = |name: &str, mode: &str| {
+        format!(
+            "  {name}: {{image: nginx, x-squall: {{use: emulator}}, environment: {{ID: {name}, MODE: {mode}}}}}\n"
+        )
+    };
+    let others = [node("a1", "x"), node("a2", "x"), node("b1", "x"), node("b2", "y")].concat();
+    edit(&project, "docker-compose.yml", "services:\n", &format!("services:\n{others}"));
+
+    expect_status(&project, "init", 0);
+    let scenario = read(&project, "scenario.yaml");
+    assert_contains(
+        &scenario,
+        &["experiment: kill a1", "experiment: kill b1", "experiment: kill b2"],
+    );
+    assert!(!scenario.contains("experiment: kill a2"), "{scenario}");
 }

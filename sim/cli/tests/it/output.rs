@@ -28,7 +28,7 @@ fn output_of_the_tutorial_has_at_most_8_lines_besides_its_experiments() {
     let is_other = |line: &&str| !["[", "  ok ", "  slow "].iter().any(|it| line.starts_with(it));
     assert!(text.lines().filter(is_other).count() <= 8, "{text}");
     assert!(max_width(&text) <= 120, "{text}");
-    let parts = ["api-1, api-2 ran as stubs", "slow  kill api-2", "\npassed: 12 experiments"];
+    let parts = ["api-1, api-2 ran as stubs", "GET / waits up to", "\npassed: 11 experiments"];
     assert_contains(&text, &parts);
 }
 

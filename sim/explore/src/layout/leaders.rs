@@ -54,7 +54,7 @@ impl SystemLayout {
 }
 
 /// Returns the prefix that all names share, without a trailing separator, unless it is empty.
-fn common_prefix<'a>(names: &[&'a str]) -> Option<&'a str> {
+pub fn common_prefix<'a>(names: &[&'a str]) -> Option<&'a str> {
     let first = names.first()?;
     let mut prefixes = (0..=first.len()).rev().filter_map(|end| first.get(..end));
     let prefix = prefixes.find(|prefix| names.iter().all(|it| it.starts_with(prefix)))?;

@@ -116,6 +116,11 @@ pub(crate) fn interpreter_names(program: &str) -> &'static [&'static str] {
     ALL.into_iter().find(|names| names.contains(&file_name(program))).unwrap_or_default()
 }
 
+/// Returns the well-known image whose program a command line runs.
+pub fn known_command(argv: &[String]) -> Option<&'static KnownImage> {
+    known_executable(&strip_wrappers(argv))
+}
+
 /// Returns the default command of a well-known image.
 fn default_command(known: &KnownImage) -> Option<Vec<String>> {
     let program = known.executables.get(..1)?;
