@@ -32,7 +32,7 @@ impl Discovery {
         into_inconclusive(
             plan,
             control,
-            format!("every request that works also works without {datastores}"),
+            format!("every request that Squall would send also works without {datastores}"),
         )
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use squall_compose::MountSource;
 use squall_compose::plan::ServicePlan;
 use squall_explore::layout::{SystemLayout, common_prefix};
 use squall_record::Leader;
@@ -30,8 +31,9 @@ pub(crate) struct Replicas {
 impl Replicas {
     /// Returns the sets that the manifests suggest. [`Self::confirm`] compares them with a run.
     pub(crate) fn candidates(plan: &ScenarioPlan) -> Vec<Self> {
-        let sets = SystemLayout::from_plan(plan).replica_sets().into_iter();
-        let candidates = sets.filter_map(|set| {
+        // Before discovery, a server without a published port may be mistaken for a job.
+        let layout = SystemLayout { untargeted: BTreeSet::new(), ..SystemLayout::from_plan(plan) };
+        let candidates = layout.replica_sets().into_iter().filter_map(|set| {
             let has_member =
                 |unit: &&OutlineUnit| unit.pods.iter().any(|it| set.members.contains(it));
             let units = Vec::from_iter(plan.outline.units.iter().filter(has_member));
@@ -73,14 +75,10 @@ impl Replicas {
             (Vec::from_iter(callers), Vec::from_iter(callees))
         };
         let first = &self.services[0];
-        let are_interchangeable = if has_leader {
-            self.services.iter().all(|it| stores_writes(it) == stores_writes(first))
-        } else {
-            !software::datastores(plan).contains(first)
-                && self.services.iter().all(|it| !stores_writes(it) && peers(it) == peers(first))
-        };
+        let are_interchangeable = !software::datastores(plan).contains(first)
+            && self.services.iter().all(|it| !stores_writes(it) && peers(it) == peers(first));
 
-        are_interchangeable.then_some(Self { has_leader, ..self })
+        (has_leader || are_interchangeable).then_some(Self { has_leader, ..self })
     }
 
     /// Returns the names of the leader and of a follower.
@@ -125,7 +123,10 @@ fn configuration(service: &ServicePlan, suffixes: &str) -> Vec<String> {
     let variables = launch.env.iter().map(|(name, value)| format!("{name}={value}"));
     let files =
         launch.files.all().map(|(_, content)| String::from_utf8_lossy(&content).into_owned());
-    let mounts = service.mounts.iter().map(|mount| mount.value.target.clone());
+    let mounts = service.mounts.iter().map(|mount| {
+        let is_anonymous = mount.value.source == MountSource::Volume(String::new());
+        format!("{} {is_anonymous}", mount.value.target)
+    });
 
     let texts = launch.args.iter().cloned().chain(variables).chain(files).chain(mounts);
     texts.map(|text| text.replace(|it| suffixes.contains(it), "")).collect()

@@ -50,6 +50,8 @@ pub(crate) fn select(
         RequestCandidate { probed, samples: samples.collect() }
     });
     let selected = cover(candidates.collect(), entries);
+    let is_selected = |path: &ProbedPath| selected.iter().any(|it| std::ptr::eq(it.probed, path));
+    let entry_points = describe_entries(entries, &results.paths, &service, &is_selected);
     let requests = selected.iter().map(|RequestCandidate { probed, samples }| SelectedRequest {
         url: format!("{}{}", entries[probed.entry].origin, probed.path),
         host: entries[probed.entry].host.clone(),
@@ -82,7 +84,7 @@ pub(crate) fn select(
         write_calls: Vec::new(),
         replicas: Vec::new(),
         needs_datastores: false,
-        entry_points: describe_entries(entries, &results.paths, &service),
+        entry_points,
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
         warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),
@@ -102,24 +104,37 @@ pub(crate) fn select(
     }
 }
 
-/// Describes each entry point that has responded: `http://localhost:8000 (api): GET /, GET /health`.
+/// Describes each entry point that has responded, with its selected requests: `http://localhost:8000 (api): GET /`.
 fn describe_entries(
     entries: &[EntryPoint],
     paths: &[ProbedPath],
     service: &dyn Fn(&Name) -> Option<String>,
+    is_selected: &dyn Fn(&ProbedPath) -> bool,
 ) -> Vec<String> {
     let described = entries.iter().enumerate().filter_map(|(index, entry)| {
         let own = paths.iter().filter(|path| path.entry == index && path.has_response());
         let service = own.clone().find_map(|path| service(path.traces.first()?.first()?))?;
 
         let host = entry.host.as_ref().map(|host| format!(", Host: {host}")).unwrap_or_default();
-        let working =
-            Vec::from_iter(own.filter(|path| path.works()).map(|it| format!("GET {}", it.path)));
-        let working = match list_names(working.into_iter(), NAMED_MAX) {
-            names if names.is_empty() => "no known request works".to_owned(),
-            names => names,
+        let list = |is_listed: &dyn Fn(&ProbedPath) -> bool| {
+            let listed = own.clone().filter(|path| path.works() && is_listed(path));
+            list_names(
+                Vec::from_iter(listed.map(|it| format!("GET {}", it.path))).into_iter(),
+                NAMED_MAX,
+            )
         };
-        Some(format!("{} ({service}{host}): {working}", entry.origin))
+        let parts = [
+            (": ", list(is_selected)),
+            (
+                "; too slow or rate-limited to be sent: ",
+                list(&|path| is_unsuitable(path) && !is_selected(path)),
+            ),
+        ];
+        let parts = parts
+            .iter()
+            .filter(|(_, names)| !names.is_empty())
+            .map(|(start, names)| format!("{start}{names}"));
+        Some(format!("{} ({service}{host}){}", entry.origin, String::from_iter(parts)))
     });
     described.collect()
 }
@@ -129,10 +144,8 @@ fn cover<'a>(
     mut candidates: Vec<RequestCandidate<'a>>,
     entries: &[EntryPoint],
 ) -> Vec<RequestCandidate<'a>> {
-    let is_unsuitable =
-        |one: &RequestCandidate<'_>| one.probed.is_rate_limited || one.probed.latency > SLOW;
-    if !candidates.iter().all(is_unsuitable) {
-        candidates.retain(|one| !is_unsuitable(one));
+    if !candidates.iter().all(|one| is_unsuitable(one.probed)) {
+        candidates.retain(|one| !is_unsuitable(one.probed));
     }
     let is_example =
         |one: &RequestCandidate<'_>| entries[one.probed.entry].examples.contains(&one.probed.path);
@@ -227,6 +240,10 @@ fn by_depth(samples: &[Vec<String>]) -> Vec<String> {
     let positions =
         BTreeSet::from_iter(samples.iter().flat_map(|sample| sample.iter().enumerate()));
     distinct(positions.into_iter().map(|(_, service)| service.clone()))
+}
+
+fn is_unsuitable(probed: &ProbedPath) -> bool {
+    probed.is_rate_limited || probed.latency > SLOW
 }
 
 fn is_redirect(probed: &ProbedPath) -> bool {

@@ -10,7 +10,7 @@ use crate::services::is_target;
 /// A service, or several that are identical.
 #[derive(Clone)]
 pub(crate) struct Target<'a> {
-    /// The first of `services`.
+    /// The first of `services`, preferably one that stores writes.
     pub(crate) unit: &'a OutlineUnit,
     pub(crate) services: Vec<String>,
     /// The roles of the leader and of a follower, if the containers form a cluster.
@@ -62,11 +62,11 @@ impl<'a> ExperimentPlanner<'a> {
             if all.iter().all(|it| !it.services.contains(&unit.name)) {
                 let replicas =
                     self.found.replicas.iter().find(|it| it.services.contains(&unit.name));
-                all.push(Target {
-                    unit,
-                    services: replicas.map_or(vec![unit.name.clone()], |it| it.services.clone()),
-                    roles: replicas.filter(|it| it.has_leader).map(|it| it.role_names()),
-                });
+                let services = replicas.map_or(vec![unit.name.clone()], |it| it.services.clone());
+                let mut members = services.iter().filter_map(|name| self.plan.outline.unit(name));
+                let unit = members.find(|it| self.is_datastore(it)).unwrap_or(unit);
+                let roles = replicas.filter(|it| it.has_leader).map(|it| it.role_names());
+                all.push(Target { unit, services, roles });
             }
         }
         all

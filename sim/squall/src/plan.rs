@@ -238,9 +238,9 @@ impl Test {
     /// Returns the test's services as a Compose project.
     fn project(&self) -> ComposeProject {
         ComposeProject {
-            override_files: Vec::new(),
             name: "test".to_owned(),
             file: self.scenario.file.clone(),
+            files: vec![self.scenario.file.to_string()],
             source: FileSource::default(),
             services: self.services.clone(),
             inactive: Vec::new(),

@@ -192,7 +192,7 @@ fn project(
     let mut project = ComposeProject {
         name,
         file: path.into(),
-        override_files: override_files(path, options),
+        files: files(path, options),
         source: options.source.clone(),
         services: Vec::new(),
         inactive: Vec::new(),

@@ -9,7 +9,9 @@ use squall_container::SKIPPED;
 use super::{OutlineUnit, ScenarioPlan, SystemOutline};
 use crate::file::client::{FlowRequest, StatusRange};
 use crate::file::load::last_paces;
-use crate::file::{LoadChange, Located, PhaseLength, RequestPace, Scenario, ScenarioPhase};
+use crate::file::{
+    LoadChange, Located, PhaseLength, RequestPace, Scenario, ScenarioPhase, StepAction,
+};
 use crate::timeline::Timeline;
 
 impl Scenario {
@@ -42,35 +44,38 @@ impl Scenario {
         }
     }
 
-    /// Replaces the phases with `count` sequential iterations of each client that adds elements to a set. It
-    /// prefers the clients that are not `idle`. Without such a client, the phases remain.
+    /// Turns off the load of all phases, and adds `count` sequential iterations of each client that adds elements to a
+    /// set. It prefers the clients that are not `idle`. Without such a client, nothing changes.
     fn replace_load_with_writes(&mut self, count: u32) {
         let is_add =
             |it: &FlowRequest| it.operation.as_ref().is_some_and(|it| it.f.as_str() == "add");
         let writers = self.clients.iter().filter(|it| it.requests().any(is_add));
         let Some(is_idle) = writers.map(|it| it.idle).min() else { return };
 
+        self.phases.retain(|phase| !phase.is_experiment);
+        if self.phases.is_empty() {
+            self.phases.push(ScenarioPhase::new("start", PhaseLength::For(Duration::from_secs(1))));
+        }
+        for phase in &mut self.phases {
+            phase.steps.retain(|step| !matches!(step.action, StepAction::Load(_)));
+            phase.load = Vec::from_iter(
+                self.clients.iter().map(|it| (it.name.value.clone(), LoadChange::Off)),
+            );
+        }
+
         let mut writes = ScenarioPhase::new("writes", PhaseLength::Requests(count));
-        let mut warm_up = ScenarioPhase::new("warm-up", PhaseLength::For(self.warm_up()));
         for client in &mut self.clients {
-            let name = &client.name.value;
-            warm_up.load.push((name.clone(), LoadChange::Off));
             if client.idle == is_idle && client.requests().any(is_add) {
                 let (RequestPace::Open { period: pause } | RequestPace::Closed { pause }) =
                     client.pace;
-                writes.load.push((name.clone(), LoadChange::Pace(RequestPace::Closed { pause })));
+                writes.load.push((
+                    client.name.value.clone(),
+                    LoadChange::Pace(RequestPace::Closed { pause }),
+                ));
                 client.users = 1;
             }
         }
-        self.phases = vec![warm_up, writes];
-    }
-
-    /// Returns the duration of the first phase, in which servers may still be starting.
-    fn warm_up(&self) -> Duration {
-        match self.phases.first().map(|phase| &phase.length) {
-            Some(PhaseLength::For(duration)) => *duration,
-            _ => Duration::from_secs(1),
-        }
+        self.phases.push(writes);
     }
 
     /// Returns true if something other than commands and logs can be checked.

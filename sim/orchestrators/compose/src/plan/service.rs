@@ -334,9 +334,8 @@ impl ServicePlanner<'_> {
 
 /// Returns the image that a service is deployed with.
 pub(super) fn wanted_image(project: &ComposeProject, service: &ComposeService) -> WantedImage {
-    let overrides = project.override_files.iter().map(String::as_str);
     let build = service.build.as_ref().map(|_| ComposeBuild {
-        files: [&*project.file].into_iter().chain(overrides).map(PathBuf::from).collect(),
+        files: project.files.iter().map(PathBuf::from).collect(),
         project: project.name.clone(),
         service: service.name.clone(),
     });

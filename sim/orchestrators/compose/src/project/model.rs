@@ -21,8 +21,8 @@ pub struct ComposeProject {
     pub name: String,
     /// The path of the Compose file, as displayed to the user.
     pub file: Arc<str>,
-    /// The files that were merged into it, in order.
-    pub override_files: Vec<String>,
+    /// That file, followed by those that were merged into it.
+    pub files: Vec<String>,
     /// The file reader used for files that the Compose file references.
     pub source: FileSource,
     /// The active services, in file order.
