@@ -53,7 +53,12 @@ impl ExperimentPlanner<'_> {
             let callers = restarted_callers(&services);
             let duration = 2 * SECOND + self.startup(&callers) + LATE_START;
 
-            let down = self.make_unreachable(&services, &callers, duration);
+            let down = if self.is_simulated {
+                self.make_unreachable(&services, &callers, duration)
+            } else {
+                // A DNS fault needs further programs on the local machine.
+                self.take_down(&services, duration)
+            };
             // The kubelet restarts a container.
             let restart =
                 on_hosts(ProcessAction::Kill, &callers, self.is_compose().then_some(SECOND));
