@@ -41,6 +41,25 @@ fn selects_operations_by_container_and_function() {
 }
 
 #[test]
+fn set_with_truncated_reads_reports_a_loss_only_if_it_has_no_other_anomaly() {
+    let set = SetInvariant { allow_truncated_reads: true, ..strict_set() };
+    let with_last_read = |read: Value| {
+        let adds = [1, 2, 3].map(|value| ("a", "add", json!(value)));
+        let reads = [json!([1, 2, 3]), read].map(|value| ("a", "read", value));
+        evaluate(&set, &reported(&[&adds[..], &reads].concat()))
+    };
+
+    let lost = with_last_read(json!([3]));
+    assert_eq!(
+        ["lost", "writes", "longest_read", "last_read"].map(|it| lost.metrics[it]),
+        [2, 3, 3, 1]
+    );
+
+    let duplicated = with_last_read(json!([3, 3]));
+    assert_eq!(Vec::from_iter(duplicated.anomalies.iter().map(|it| &*it.class)), ["duplicated"]);
+}
+
+#[test]
 fn sample_has_the_first_and_last_lost_write_between_faults() {
     let mut operations = Vec::from_iter((0..6).map(|value| ("a", "add", json!(value))));
     operations.push(("a", "read", json!([5])));

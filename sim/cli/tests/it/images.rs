@@ -395,13 +395,14 @@ fn failed_or_forbidden_build_or_corrupt_archive_is_an_error_instead_of_a_stub() 
 case \"$*\" in
     *version) ;;
     *inspect*) echo 'No such image' >&2; exit 1 ;;
-    *) echo 'RUN make: exit code 2' >&2; exit 1 ;;
+    *) echo \"RUN make: exit code 2, with $*\" >&2; exit 1 ;;
 esac
 ";
     let scenario = "scenario: x\nsystem: {compose: compose.yml, images: [a.tar]}\nphases: [{phase: a, for: 1s}]";
     let files = [
         ("compose.yml", "services: {api: {build: ., ports: ['80:80']}}"),
         ("Dockerfile", "FROM python\nRUN make\nCMD [\"serve\"]\n"),
+        ("dev.yml", "services: {api: {build: {args: {MODE: dev}}}}"),
         ("a.tar", "not an archive"),
         ("x.yaml", scenario),
     ];
@@ -409,6 +410,7 @@ esac
     let docker = write_executable(&directory, "docker", script);
     for (file, reason) in [
         ("compose.yml", "exit code 2"),
+        ("compose.yml -f dev.yml", "dev.yml"),
         ("compose.yml --no-build", "forbids building"),
         ("x.yaml", "a.tar"),
     ] {
