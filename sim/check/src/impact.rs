@@ -14,7 +14,7 @@ mod requests;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use squall_record::{Experiment, FaultInterval, Name, Pods, RequestRecord, RunRecord};
@@ -42,6 +42,7 @@ pub struct CallSpan {
 struct Observations<'a> {
     rules: &'a Rules,
     record: &'a RunRecord,
+    ports: &'a BTreeMap<&'a str, u16>,
     pods: Pods<'a>,
     from_us: u64,
     requests: &'a [RequestRecord],
@@ -53,8 +54,14 @@ struct Observations<'a> {
 }
 
 /// Describes an experiment that lasts from `from_us` to the end of the record. `calls` are those of the run,
-/// ordered by their start, and empty if the platform cannot observe them.
-pub fn measure(rules: &Rules, so_far: &RunRecord, calls: &[CallSpan], from_us: u64) -> Experiment {
+/// ordered by their start, and empty if the platform cannot observe them. `ports` has the port of each client that uses only one.
+pub fn measure(
+    rules: &Rules,
+    so_far: &RunRecord,
+    ports: &BTreeMap<&str, u16>,
+    calls: &[CallSpan],
+    from_us: u64,
+) -> Experiment {
     let pods = Pods::new(&so_far.changes);
     let mut faults = so_far.fault_intervals();
     faults.retain(|it| it.from_us >= from_us);
@@ -63,8 +70,17 @@ pub fn measure(rules: &Rules, so_far: &RunRecord, calls: &[CallSpan], from_us: u
         names.filter_map(|name| Some(pods.get(name.as_str())?.workload.as_str())).collect();
 
     let requests = &so_far.requests[so_far.requests.partition_point(|it| it.sent_us < from_us)..];
-    let observed =
-        Observations { rules, record: so_far, pods, from_us, requests, faults, targets, calls };
+    let observed = Observations {
+        rules,
+        record: so_far,
+        ports,
+        pods,
+        from_us,
+        requests,
+        faults,
+        targets,
+        calls,
+    };
 
     Experiment {
         from_us,

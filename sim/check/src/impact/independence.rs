@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 
 use squall_record::RequestRecord;
 
+use super::requests::RequestKind;
 use super::{CallSpan, NEVER, Observations};
 
 /// During a fault, a call may belong to a request that was sent at most this much earlier.
@@ -23,14 +24,14 @@ struct Activity {
 }
 
 impl<'a> Observations<'a> {
-    pub(super) fn independent_requests(&self) -> Vec<&'a str> {
+    pub(super) fn independent_requests(&self) -> Vec<RequestKind<'a>> {
         // The name of a stopped container does not resolve, so the attempts to call it are not observed.
         let is_stopped = self.faults.iter().any(|it| it.event.event.ends_processes());
         if is_stopped || !self.calls.iter().any(|call| self.is_to_target(call)) {
             return Vec::new();
         }
 
-        let kinds = self.by_name(&self.record.requests);
+        let kinds = self.by_kind(&self.record.requests);
         let activities = Vec::from_iter(kinds.values().map(|requests| Activity::new(requests)));
         let independent = kinds.iter().zip(&activities).filter(|((_, requests), own)| {
             let others = || activities.iter().filter(|it| !std::ptr::eq(*it, *own));
@@ -49,7 +50,7 @@ impl<'a> Observations<'a> {
                 .any(|it| it.is_ok() && is_only(|it| &it.in_flight, it.sent_us..=it.ended_us()))
                 && !self.reaches_target(requests, may_be_own)
         });
-        independent.map(|((name, _), _)| *name).collect()
+        independent.map(|((kind, _), _)| *kind).collect()
     }
 
     /// Returns true if a target is connected to the clients of `requests` by calls that may be theirs. Data can also

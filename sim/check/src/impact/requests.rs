@@ -9,27 +9,36 @@ use super::Observations;
 /// A request waits if it takes this much longer than the fastest of its kind.
 const WAIT_MIN_US: u64 = 1_000_000;
 
+/// The method and the path of a request, and its port if that is known.
+pub(super) type RequestKind<'a> = (&'a str, Option<u16>);
+
 impl<'a> Observations<'a> {
     pub(super) fn request_effects(&self) -> Vec<RequestEffect> {
         let independent = self.independent_requests();
-        let effects = self.by_name(self.requests).into_iter().filter_map(|(name, requests)| {
+        let has_several_ports = self.ports.values().min() != self.ports.values().max();
+
+        let effects = self.by_kind(self.requests).into_iter().filter_map(|(kind, requests)| {
+            let name = match kind {
+                (name, Some(port)) if has_several_ports => format!("{name} (port {port})"),
+                (name, _) => name.to_owned(),
+            };
             let impact = self.impact(&requests)?;
-            Some(RequestEffect {
-                name: name.to_owned(),
-                impact,
-                is_independent: independent.contains(&name),
-            })
+            Some(RequestEffect { name, impact, is_independent: independent.contains(&kind) })
         });
         effects.collect()
     }
 
-    pub(super) fn by_name(
+    pub(super) fn by_kind(
         &self,
         requests: &'a [RequestRecord],
-    ) -> BTreeMap<&'a str, Vec<&'a RequestRecord>> {
+    ) -> BTreeMap<RequestKind<'a>, Vec<&'a RequestRecord>> {
         let mut kinds = BTreeMap::<_, Vec<_>>::new();
         for request in requests {
-            kinds.entry(self.record.origin.describe_request(request)).or_default().push(request);
+            let port = self.ports.get(request.client.as_str()).copied();
+            kinds
+                .entry((self.record.origin.describe_request(request), port))
+                .or_default()
+                .push(request);
         }
         kinds
     }

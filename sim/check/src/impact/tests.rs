@@ -73,7 +73,7 @@ fn unanswered(from_ms: u64, to_ms: u64) -> CallSpan {
 }
 
 fn describe(record: &RunRecord, calls: &[CallSpan]) -> Experiment {
-    measure(&Rules::default(), record, calls, FROM_MS * 1000)
+    measure(&Rules::default(), record, &BTreeMap::new(), calls, FROM_MS * 1000)
 }
 
 #[test]
@@ -97,6 +97,21 @@ fn request_fails_only_if_none_succeeds_during_the_fault() {
     );
     assert_eq!(impact(&[(11_000, 1, 200)]), Some(RequestImpact::Works));
     assert_eq!(impact(&[]), None);
+}
+
+#[test]
+fn same_path_on_another_port_is_another_kind_of_request() {
+    let mut record = record(15_000, &[("a", 11_000, 1, 503), ("b", 12_000, 1, 200)]);
+    record.origin.clients.insert("b".into(), "GET /a".to_owned());
+    let names = |port_of_b| {
+        let ports = BTreeMap::from([("a", 80), ("b", port_of_b)]);
+        let effects =
+            measure(&Rules::default(), &record, &ports, &[], FROM_MS * 1000).request_effects;
+        Vec::from_iter(effects.into_iter().map(|it| it.name))
+    };
+
+    assert_eq!(names(80), ["GET /a"]);
+    assert_eq!(names(81), ["GET /a (port 80)", "GET /a (port 81)"]);
 }
 
 #[test]

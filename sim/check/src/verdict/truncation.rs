@@ -48,7 +48,7 @@ pub(super) fn longest_reads(summary: &Summary) -> Vec<u32> {
 
 pub(super) fn mark_inconclusive(result: &mut Invariant) {
     let detail = format!(
-        "writes are missing, but no read returns more than {} items, even without faults; check how it is paginated",
+        "writes are missing from a read that may be truncated: no read returns more than {} items, even without faults",
         metric(result, LAST_READ)
     );
     *result = Invariant { name: result.name.clone(), detail, ..Invariant::default() };

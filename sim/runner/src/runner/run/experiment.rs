@@ -1,12 +1,13 @@
 //! Ends an experiment, and decides whether the run continues. If it does not, the verdict of the run is that
 //! of the experiment.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use squall_check::impact;
 use squall_check::verdict::{self, Check, Rules};
 use squall_record::{Experiment, RunRecord, Verdict, micros};
-use squall_scenario::file::{Fault, PropertySchedule, ScenarioPhase};
+use squall_scenario::file::{Fault, PropertySchedule, Scenario, ScenarioPhase};
 use squall_scenario::timeline::TimelinePart;
 use tokio::time::{sleep, sleep_until};
 
@@ -52,7 +53,13 @@ impl ScenarioRun<'_> {
             name: phases[part.phases.start].name.value.clone(),
             verdict: if has_passed { Verdict::Passed } else { Verdict::Inconclusive },
             reason: self.faults.coverage.lock().reason_for_no_effect(from_us),
-            ..impact::measure(&rules, &record, &runner.platform.calls(), from_us)
+            ..impact::measure(
+                &rules,
+                &record,
+                &ports(&runner.scenario),
+                &runner.platform.calls(),
+                from_us,
+            )
         };
         if has_passed {
             self.healed_us = None;
@@ -83,4 +90,14 @@ impl ScenarioRun<'_> {
         let ended_us = Some(micros(self.runner.platform.now()));
         RunRecord { requests, ended_us, ..self.runner.journal.timeline() }
     }
+}
+
+/// Returns the port of each client that uses only one.
+fn ports(scenario: &Scenario) -> BTreeMap<&str, u16> {
+    let ports = scenario.clients.iter().filter_map(|client| {
+        let mut ports = client.requests().map(|request| request.url.value.port);
+        let first = ports.next()?;
+        ports.all(|port| port == first).then_some((client.name.value.as_str(), first))
+    });
+    ports.collect()
 }
