@@ -9,7 +9,7 @@ use std::time::Duration;
 use squall_compose::plan::ServicePlan;
 use squall_compose::{ComposeMount, MountSource};
 use squall_fault::disk::FileDamage;
-use squall_kubernetes::plan::WorkloadKind;
+use squall_kubernetes::plan::{PodTemplate, WorkloadKind};
 use squall_scenario::file::{Fault, KubectlVerb, ProcessAction, ScenarioPhase, ScenarioStep};
 use squall_scenario::{OutlineUnit, PlannedSystem};
 
@@ -64,8 +64,13 @@ impl ExperimentPlanner<'_> {
                 let is_replaceable = !is_redeployed && !matches!(workload.kind, WorkloadKind::Pod);
                 let replacement =
                     is_replaceable.then(|| replace(on_hosts(KubectlVerb::DeletePod, pod, None)));
-                let mut mounts = workload.template.containers.iter().flat_map(|it| &it.mounts);
-                (replacement, mounts.clone().next().is_some(), mounts.any(|it| it.shared.is_some()))
+                let PodTemplate { containers, claims, .. } = &*workload.template;
+                let mut mounts = containers.iter().flat_map(|it| &it.mounts);
+                let has_mounts = mounts.clone().next().is_some();
+                // The pods that share a `ReadWriteOnce` claim lose power together.
+                let is_remote =
+                    mounts.any(|it| it.shared.is_some() && !claims.contains_key(&it.volume));
+                (replacement, has_mounts, is_remote)
             }
         };
         // For an application that keeps its data in memory, a power loss would repeat the kill. One

@@ -31,6 +31,8 @@ pub(crate) struct SimulatedNet {
     /// The host that runs the process. It may differ from the host that owns the network stack.
     pub(crate) owner: u32,
     pub(crate) hostname: Arc<str>,
+    /// The name of a joined host. It resolves to the same addresses as `hostname`.
+    pub(crate) member_name: Option<Arc<str>>,
     pub(crate) nameservers: Arc<[SocketAddr]>,
     pub(crate) search: Arc<[String]>,
     pub(crate) ndots: u8,
@@ -116,7 +118,7 @@ impl SimulatedNet {
         if name == "localhost" {
             return Ok(vec![Ipv4Addr::LOCALHOST.into()]);
         }
-        if name == &*self.hostname {
+        if name == &*self.hostname || self.member_name.as_deref() == Some(name) {
             return Ok(self.kernel.lock().addresses.clone());
         }
         let mut is_definitive = true;

@@ -120,6 +120,7 @@ impl SimulatedHost {
             kernel: Arc::new(Mutex::new(kernel)),
             owner: id.0,
             hostname: spec.name.as_str().into(),
+            member_name: None,
             nameservers: spec.nameservers.into(),
             search: spec.search.into(),
             ndots: spec.ndots,
@@ -141,7 +142,8 @@ impl SimulatedHost {
         lines: SharedLines,
     ) -> Self {
         owner.members.push(id);
-        let net = SimulatedNet { owner: id.0, ..owner.net.clone() };
+        let member_name = Some(spec.name.as_str().into());
+        let net = SimulatedNet { owner: id.0, member_name, ..owner.net.clone() };
         Self { joined: Some(host), ..Self::with_net(net, spec, random, lines) }
     }
 

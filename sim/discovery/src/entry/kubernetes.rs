@@ -18,10 +18,8 @@ pub(super) fn entry_points(system: &KubePlan) -> Vec<EntryPoint> {
         if is_alias || containers(system, service).next().is_none() {
             continue;
         }
-        let object = system.objects.iter().find(|object| {
-            (object.kind, &object.namespace, &object.name)
-                == ("Service", &service.namespace, &service.name)
-        });
+        let object =
+            system.objects.iter().find(|it| it.is("Service", &service.namespace, &service.name));
         let kind = object.and_then(|object| text(&object.node, "spec.type"));
         let name = format!("{}.{}.svc.cluster.local", service.name, service.namespace);
         for port in service.ports.iter().filter(|port| !port.udp) {

@@ -4,6 +4,7 @@
 //! Out of scope: state that changes at run time.
 
 mod api_server;
+mod claims;
 pub(crate) mod network_policy;
 mod placement;
 
@@ -23,6 +24,7 @@ use super::source::SourceObject;
 
 pub use super::convert::plan;
 pub use api_server::{AccessBinding, AccessRequest, ApiPlan, ServiceAccountName};
+pub(crate) use claims::claim_volume;
 pub use network_policy::NetworkPolicies;
 pub use placement::PodPlacement;
 pub(super) use placement::{AffinityTerm, ResourceRequests, SpreadConstraint};
@@ -291,7 +293,8 @@ pub struct PodTemplate {
     pub node: Option<String>,
     /// Additional scheduling constraints.
     pub placement: PodPlacement,
-    /// PersistentVolumeClaim names, keyed by volume name. Excludes a StatefulSet's `claims`.
+    /// PersistentVolumeClaim names, keyed by volume name. Excludes `ReadWriteMany` claims and a
+    /// StatefulSet's `claims`.
     pub claims: BTreeMap<String, String>,
 }
 

@@ -23,6 +23,10 @@ pub struct SourceObject {
 }
 
 impl SourceObject {
+    pub fn is(&self, kind: &str, namespace: &str, name: &str) -> bool {
+        self.kind == kind && self.namespace == namespace && self.name == name
+    }
+
     /// Returns the location of a field, given a path in API server notation such as
     /// `spec.ports[0].name`. Falls back to the nearest existing ancestor.
     pub fn field_origin(&self, path: &str) -> Origin {

@@ -249,6 +249,7 @@ fn plan_kubernetes(
     }
     let is_excluded = |name: &str| system.exclude.iter().any(|excluded| excluded.value == name);
     plan.workloads.retain(|workload| !is_excluded(&workload.name));
+    plan.share_claims(&settings.parameters.nodes);
     let pods: u64 = plan.workloads.iter().map(|workload| u64::from(workload.replicas)).sum();
     if pods > CONTAINERS_MAX {
         let message = format!("{pods} pods exceed the limit of {CONTAINERS_MAX}");

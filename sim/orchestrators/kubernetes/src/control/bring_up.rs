@@ -137,8 +137,13 @@ impl KubeState {
         let shown = &owner.shown;
         let describe = |pod: &ClusterPod| match (pod.status_column(), &pod.scheduling_error) {
             (status, Some(reason)) if pod.node.is_none() => format!("{status}: {reason}"),
-            (status, _) if pod.node.is_some() && !pod.attached && !self.volumes_free(pod.id) => {
-                format!("{status}: its volume is attached to another pod (Multi-Attach error)")
+            (status, _) if let Some(holder) = self.volume_holder(pod) => {
+                let error = if holder.node == pod.node {
+                    ""
+                } else {
+                    " on another node (Multi-Attach error)"
+                };
+                format!("{status}: its volume is in use by {}{error}", holder.name)
             }
             (status, _) if status == "Running" => match pod.unready() {
                 Some(check) => format!("Running, not ready: its probe fails, {check}"),

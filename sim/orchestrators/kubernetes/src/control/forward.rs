@@ -1,7 +1,7 @@
 //! Emulates `kubectl port-forward` in a retry loop that selects a new pod when the previous one is
 //! gone.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,7 +37,11 @@ impl Kube {
                 // A pod without processes is unreachable, which makes `kubectl` exit.
                 let has_process = |pod: &ClusterPod| pod.containers.iter().any(|one| one.process);
                 let is_unreachable = |pod: &ClusterPod| {
-                    pod.gone || pod.finished() || pod.terminating() && !has_process(pod)
+                    let has_moved = pod.address.map(IpAddr::from) != Some(socket.ip());
+                    pod.gone
+                        || pod.finished()
+                        || has_moved
+                        || pod.terminating() && !has_process(pod)
                 };
                 inner.when(|state| state.pod(id).is_none_or(is_unreachable)).await;
                 inner.manager.unpublish(from);

@@ -49,8 +49,11 @@ impl ControlPlane {
     }
 
     /// Waits until the pod's node has power again. Until then, the pod's processes are dead but
-    /// their exit is not reported.
+    /// their exit is not reported, and its address is unreachable.
     async fn wait_for_power(&self, id: PodId) {
+        if let Some(host) = self.read_pod(id, |pod| pod.host) {
+            self.manager.plug(host, false);
+        }
         self.when(|state| state.has_power(id)).await;
         self.change_pod(id, |pod| {
             for container in &mut pod.containers {

@@ -1,8 +1,7 @@
-//! The pod sandbox: a host with an address and the pod's claimed volumes.
+//! The pod sandbox: the network and the claimed volumes that all containers of a pod share.
 //!
-//! A claim's volume is attached to one pod at a time. Another pod waits until that pod's object is
-//! gone, as with a single-node volume ("Multi-Attach error"). All claims of a pod must come from
-//! the same previous host, because a disk is inherited from only one.
+//! Each sandbox has a new address, also one that replaces another after a power loss. The claims
+//! that are not shared must all come from the same previous host, because a disk is inherited from only one.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -16,41 +15,44 @@ use super::ControlPlane;
 use super::pods::{ClusterPod, PodId};
 use super::state::KubeState;
 use super::volumes::MountSource;
-use crate::plan::{PodMount, WorkloadKind};
-
-/// The directory of a shared volume that `squall-guest` treats as a local disk on a power loss.
-const LOCAL_VOLUME_DIRECTORY: &str = "/_data";
+use crate::plan::{PodMount, WorkloadKind, claim_volume};
 
 impl ControlPlane {
-    /// Creates the pod's host if it has none.
+    /// Creates the pod's sandbox. After a power loss, the pod keeps its host and the files on it.
     pub(super) async fn sandbox(&self, id: PodId) {
-        let has_host = self.lock().pod(id).is_none_or(|pod| pod.host.is_some());
-        if !has_host {
-            self.when(|state| state.volumes_free(id)).await;
-        }
+        self.when(|state| state.pod(id).is_none_or(|pod| state.volume_holder(pod).is_none())).await;
         if let Some(pod) = self.lock().pod_mut(id) {
             pod.attached = true;
             pod.probed_since = Instant::now();
         }
-        if has_host {
-            return;
-        }
+
         tokio::time::sleep(self.jittered(self.parameters.sandbox)).await;
         let address = self.until(|state| state.free_address(id)).await;
         self.change(|state| {
-            let Some(spec) = state.network(id, address) else {
-                return;
+            let Some(pod) = state.pod(id) else { return };
+            let host = match pod.host {
+                Some(host) => {
+                    self.manager.set_address(host, address);
+                    host
+                }
+                None => {
+                    let host = self.add_host(state, pod, address);
+                    state.assign_host(id, host);
+                    host
+                }
             };
-            let host = self.manager.add_host(spec);
-            for (directory, shared) in state.shared_volumes(id) {
-                self.manager.mount(host, &directory, &shared);
-            }
-            if let Some(pod) = state.pod(id) {
-                self.mount_volumes(state, pod, (host, host), pod.template.host_mounts());
-            }
             self.manager.plug(host, true);
-            state.assign_host(id, address, host);
+            state.assign_address(id, address);
         });
+    }
+
+    fn add_host(&self, state: &KubeState, pod: &ClusterPod, address: Ipv4Addr) -> HostId {
+        let host = self.manager.add_host(state.host_config(pod, address));
+        for (directory, shared) in shared_volumes(pod) {
+            self.manager.mount(host, directory, shared);
+        }
+        self.mount_volumes(state, pod, (host, host), pod.template.host_mounts());
+        host
     }
 
     /// Mounts a pod's own volumes on `host`.
@@ -68,11 +70,10 @@ impl ControlPlane {
                 }
                 MountSource::Shared => {
                     let volume = match state.claims_of(pod).get(&mount.volume) {
-                        Some(claim) => format!("claim {}/{claim}", pod.namespace),
+                        Some(claim) => claim_volume(&pod.namespace, claim),
                         None => format!("pod {} {}", pod.uid, mount.volume),
                     };
-                    let inside = format!("{LOCAL_VOLUME_DIRECTORY}/{}", mount.sub_path);
-                    self.manager.mount(host, &mount.directory, &SharedDirectory { volume, inside });
+                    self.manager.mount(host, &mount.directory, &mount.on_local_volume(volume));
                 }
             }
         }
@@ -91,16 +92,21 @@ impl KubeState {
         claims
     }
 
-    pub(super) fn volumes_free(&self, id: PodId) -> bool {
-        let Some(pod) = self.pod(id) else { return true };
-        let claims: Vec<String> = self.claims_of(pod).into_values().collect();
-        let others = self.pods().filter(|other| other.id != id);
-        let mut holders = others
-            .filter(|other| other.namespace == pod.namespace)
-            .filter(|other| other.attached && !other.finished());
-        !holders.any(|other| {
-            let other_claims = self.claims_of(other);
-            other_claims.values().any(|claim| claims.contains(claim))
+    /// Returns the pod for whose claim `pod` must wait: one on another node ("Multi-Attach error"), or
+    /// any other pod if the claim is not shared.
+    pub(super) fn volume_holder(&self, pod: &ClusterPod) -> Option<&ClusterPod> {
+        if pod.attached {
+            return None;
+        }
+
+        let claims = self.claims_of(pod);
+        let mut others =
+            self.pods().filter(|it| it.namespace == pod.namespace && it.attached && !it.finished());
+        others.find(|other| {
+            let held = Vec::from_iter(self.claims_of(other).into_values());
+            claims.iter().any(|(volume, claim)| {
+                held.contains(claim) && (other.node != pod.node || !pod.template.shares(volume))
+            })
         })
     }
 
@@ -108,15 +114,21 @@ impl KubeState {
         self.nodes[self.pod(id)?.node?].addresses.next()
     }
 
-    fn network(&self, id: PodId, address: Ipv4Addr) -> Option<HostConfig> {
-        let pod = self.pod(id)?;
-        let claims = self.claims_of(pod);
+    /// Returns the claims that are stored on a pod's host, keyed by volume name.
+    fn host_claims(&self, pod: &ClusterPod) -> BTreeMap<String, String> {
+        let mut claims = self.claims_of(pod);
+        claims.retain(|volume, _| !pod.template.shares(volume));
+        claims
+    }
+
+    fn host_config(&self, pod: &ClusterPod, address: Ipv4Addr) -> HostConfig {
+        let claims = self.host_claims(pod);
         let key = |claim: &String| (pod.namespace.clone(), claim.clone());
         let mut volumes = claims.values();
         let from = volumes.find_map(|claim| self.claims.get(&key(claim)).copied());
         let directories = pod.template.backing_dirs(|volume| claims.contains_key(volume));
         let namespace = &pod.namespace;
-        Some(HostConfig {
+        HostConfig {
             name: pod.hostname().to_owned(),
             address,
             cpu_limit: pod.template.containers.first().and_then(|c| c.cpu_limit),
@@ -132,21 +144,16 @@ impl KubeState {
             },
             volumes: from.map(|from| InheritedDirectories { from, directories }),
             place: NetworkAttachment::Anywhere,
-        })
+        }
     }
 
-    /// Returns the shared volumes of all containers that run on the pod's host.
-    fn shared_volumes(&self, id: PodId) -> Vec<(String, SharedDirectory)> {
-        let Some(pod) = self.pod(id) else {
-            return Vec::new();
-        };
-        let mounts = (0..=pod.mains().start).flat_map(|index| &pod.container(index).mounts);
-        mounts.filter_map(|mount| Some((mount.directory.clone(), mount.shared.clone()?))).collect()
-    }
+    fn assign_host(&mut self, id: PodId, host: HostId) {
+        let Some(pod) = self.pod(id) else { return };
+        let claims = self.host_claims(pod).into_values();
+        let keys = Vec::from_iter(claims.map(|claim| (pod.namespace.clone(), claim)));
+        self.claims.extend(keys.into_iter().map(|key| (key, host)));
 
-    fn assign_host(&mut self, id: PodId, address: Ipv4Addr, host: HostId) {
         let Some(pod) = self.pod_mut(id) else { return };
-        pod.address = Some(address);
         pod.host = Some(host);
         let has_init = pod.template.init_runs_on_host();
         let first = pod.mains().start;
@@ -155,15 +162,22 @@ impl KubeState {
                 pod.containers[index].host = Some(host);
             }
         }
-        let (namespace, owner, node) = (pod.namespace.clone(), pod.owner, pod.node);
-        let claims = self.pod(id).map(|pod| self.claims_of(pod));
-        for claim in claims.unwrap_or_default().into_values() {
-            self.claims.insert((namespace.clone(), claim), host);
-        }
-        let shown = self.owners[owner].shown.clone();
-        self.addresses.insert(address.into(), shown);
-        if let Some(node) = node {
-            self.nodes[node].addresses.take(address);
-        }
     }
+
+    fn assign_address(&mut self, id: PodId, address: Ipv4Addr) {
+        let Some(pod) = self.pod_mut(id) else { return };
+        let previous = pod.address.replace(address);
+        let (owner, Some(node)) = (pod.owner, pod.node) else { return };
+
+        self.addresses.insert(address.into(), self.owners[owner].shown.clone());
+        let addresses = &mut self.nodes[node].addresses;
+        addresses.take(address);
+        previous.into_iter().for_each(|previous| addresses.release(previous));
+    }
+}
+
+/// Returns the mount points and shared volumes of all containers that run on a pod's host.
+fn shared_volumes(pod: &ClusterPod) -> impl Iterator<Item = (&String, &SharedDirectory)> {
+    let mounts = (0..=pod.mains().start).flat_map(|index| &pod.container(index).mounts);
+    mounts.filter_map(|mount| Some((&mount.directory, mount.shared.as_ref()?)))
 }

@@ -14,7 +14,7 @@ use crate::api::{self, Typed};
 use crate::api_server::credentials;
 use crate::documents;
 use crate::field_path::FieldPath;
-use crate::plan::{EnvValue, FileValue, PodMount, WorkloadKind};
+use crate::plan::{EnvValue, FileValue, PodMount, WorkloadKind, claim_volume};
 use crate::quantity::ResourceQuantity;
 
 /// The ConfigMap with the API server's CA certificate, which a cluster adds to every namespace.
@@ -249,7 +249,7 @@ impl Reader<'_> {
         match is_shared {
             // A multi-pod claim is not stored on any pod's host.
             Some(true) => Volume::Shared(SharedDirectory {
-                volume: format!("claim {namespace}/{name}"),
+                volume: claim_volume(namespace, name),
                 inside: "/".to_owned(),
             }),
             Some(false) => Volume::Disk,

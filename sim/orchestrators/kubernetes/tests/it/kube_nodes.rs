@@ -48,7 +48,7 @@ async fn lost_node_is_detected_has_its_pods_evicted_and_rejoins() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_recovering_before_eviction_restarts_its_pods() {
+async fn node_recovering_before_eviction_restarts_its_pods_with_new_addresses() {
     let (kube, fake) = up(web_plan(2, template("web"))).await;
     let names = ready(&kube);
     fake.history();
@@ -57,9 +57,9 @@ async fn node_recovering_before_eviction_restarts_its_pods() {
     power(&kube, &fake, "agent-0", true);
     sleep_ms(29_000).await;
     assert_eq!(ready(&kube), names[..1]);
-    sleep_ms(2000).await;
+    sleep_ms(2500).await;
     assert_eq!(ready(&kube), names);
-    assert_eq!(fake.backends("10.43.0.10:80"), ["10.42.0.2:8000", "10.42.1.2:8000"]);
+    assert_eq!(fake.backends("10.43.0.10:80"), ["10.42.0.2:8000", "10.42.1.3:8000"]);
     let starts = fake.history_matching(&["start ", "add "]);
     assert_eq!(strip_timestamps(&starts), [format!("start {}", names[1])]);
     assert_eq!(kube.pods()[1].restarts, 1);

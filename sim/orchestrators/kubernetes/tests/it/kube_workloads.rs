@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use squall_container::hosts::SharedDirectory;
+use squall_kubernetes::ClusterParameters;
 use squall_kubernetes::Kube;
 use squall_kubernetes::plan::{
     KubePlan, PodMount, PodRestartPolicy, PodTemplate, RolloutPolicy, ServiceAddress,
@@ -267,13 +268,23 @@ async fn claim_is_attached_to_one_pod_at_a_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn concurrent_pods_cannot_share_a_claim() {
+async fn claim_is_shared_only_by_the_pods_of_one_node() {
     let mut pod = stateful_with_volumes().1;
     pod.claims = [("data".to_owned(), "pg-data".to_owned())].into();
-    let (kube, _) = cluster(plan(vec![deployment("db", 2, pod)], vec![]));
+    let start = |pod| {
+        let mut plan = plan(vec![deployment("db", 2, pod)], vec![]);
+        plan.share_claims(&ClusterParameters::default().nodes);
+        cluster(plan)
+    };
+
+    let (kube, _) = start(pod.clone());
     let error = kube.up(secs(60)).await.unwrap_err();
-    assert!(error.contains("its volume is attached to another pod"), "{error}");
+    assert!(error.contains("on another node (Multi-Attach error)"), "{error}");
     assert_eq!(ready(&kube).len(), 1);
+
+    let (kube, fake) = start(PodTemplate { node: Some("agent-0".to_owned()), ..pod });
+    kube.up(secs(60)).await.unwrap();
+    assert_eq!(fake.history_matching(&["claim demo/pg-data"]).len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
