@@ -173,14 +173,20 @@ pub struct DataTransfer {
 /// A failpoint whose names have been resolved to hosts.
 #[derive(Clone, Debug)]
 pub struct FailpointRequest {
-    /// The hosts whose events count.
-    pub hosts: Vec<HostId>,
-    /// The hosts of the event's `peer`, if it has one.
-    pub peers: Option<Vec<HostId>>,
+    pub scope: FailpointScope,
     pub event: FailpointEvent,
     pub nth: u32,
     /// Whether the container's other threads continue while the failpoint blocks a thread.
     pub stalls: bool,
+}
+
+/// The hosts that the names in a failpoint match.
+#[derive(Clone, Debug)]
+pub struct FailpointScope {
+    /// The hosts whose events count.
+    pub hosts: Vec<HostId>,
+    /// The hosts of the event's `peer`, if it has one.
+    pub peers: Option<Vec<HostId>>,
 }
 
 /// A failpoint that is armed until this value is dropped.
@@ -189,6 +195,8 @@ pub struct ArmedFailpoint {
     pub hit: BoxFuture<'static, FailpointHit>,
     /// Returns the number of matching events so far.
     pub count: Box<dyn Fn() -> u32 + Send + Sync>,
+    /// Replaces the scope, after hosts were added.
+    pub set_scope: Box<dyn Fn(FailpointScope) + Send + Sync>,
 }
 
 /// A failpoint that has fired. The thread or container is blocked until this value is dropped, and

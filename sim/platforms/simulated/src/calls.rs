@@ -180,8 +180,8 @@ impl TrackerState {
             let FailpointEvent::Call(filter) = &request.event else { return false };
             filter.message == message
                 && call.caller != call.callee
-                && request.hosts.contains(&call.caller)
-                && request.peers.as_ref().is_none_or(|peers| peers.contains(&call.callee))
+                && request.scope.hosts.contains(&call.caller)
+                && request.scope.peers.as_ref().is_none_or(|peers| peers.contains(&call.callee))
                 && filter.name.as_ref().is_none_or(|pattern| call.name.matches(pattern))
         });
         if due.is_empty() {

@@ -114,8 +114,17 @@ impl FailpointTable {
     }
 
     pub(crate) fn arm(&self, request: FailpointRequest) -> ArmedFailpoint {
-        let ((hit, receiver), count) = (oneshot::channel(), Arc::new(AtomicU32::new(0)));
-        self.0.lock().armed.push(ArmedEntry { request, count: Arc::downgrade(&count), hit });
+        let (hit, receiver) = oneshot::channel();
+        let count = Arc::new(AtomicU32::new(0));
+        let key = Arc::downgrade(&count);
+        self.0.lock().armed.push(ArmedEntry { request, count: key.clone(), hit });
+
+        let table = self.clone();
+        let set_scope = move |scope| {
+            if let Some(entry) = table.0.lock().armed.iter_mut().find(|it| it.count.ptr_eq(&key)) {
+                entry.request.scope = scope;
+            }
+        };
         let hit = async move {
             match receiver.await {
                 Ok(hit) => hit,
@@ -125,6 +134,7 @@ impl FailpointTable {
         ArmedFailpoint {
             hit: Box::pin(hit),
             count: Box::new(move || count.load(Ordering::Relaxed)),
+            set_scope: Box::new(set_scope),
         }
     }
 
@@ -198,13 +208,14 @@ impl EventObserver for HostObserver {
         state.counts.is_some()
             || state.syscalls.is_some()
             || requests.any(|it| {
-                it.hosts.contains(&self.host) && !matches!(it.event, FailpointEvent::Call(_))
+                it.scope.hosts.contains(&self.host) && !matches!(it.event, FailpointEvent::Call(_))
             })
     }
 
     fn has_log_failpoint(&self) -> bool {
         self.table.0.lock().armed.iter().any(|ArmedEntry { request, .. }| {
-            matches!(request.event, FailpointEvent::Log(_)) && request.hosts.contains(&self.host)
+            matches!(request.event, FailpointEvent::Log(_))
+                && request.scope.hosts.contains(&self.host)
         })
     }
 
@@ -271,9 +282,15 @@ impl TableState {
 
     /// Fires the failpoints for which this event of a guest is the `nth`.
     fn fire(&mut self, host: HostId, event: GuestEvent<'_>) -> Vec<EventHold> {
-        let peer = self.peer(event);
-        let due =
-            self.take_due(|request| request.hosts.contains(&host) && matches(request, event, peer));
+        if self.armed.is_empty() {
+            return Vec::new();
+        }
+
+        // A send is identified by the peer's address, which the containers of a pod share.
+        let peer = self.peer(event).map(|network| self.hosts.members(network)).unwrap_or_default();
+        let due = self.take_due(|request| {
+            request.scope.hosts.contains(&host) && matches(request, event, &peer)
+        });
         let holds = due.map(|entry| {
             let (sender, release) = oneshot::channel();
             let hit =
@@ -291,7 +308,7 @@ impl TableState {
     }
 }
 
-fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: Option<HostId>) -> bool {
+fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: &[HostId]) -> bool {
     let (filter, event) = match (&request.event, event) {
         (FailpointEvent::Log(text), GuestEvent::Line(line)) => {
             return line_matches(text, line)
@@ -311,7 +328,11 @@ fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: Option<HostI
         SyscallEvent::Send { local_port, peer: address } => {
             filter.class == SyscallClass::Send
                 && filter.port.is_none_or(|port| port == *local_port || port == address.port())
-                && request.peers.as_ref().is_none_or(|all| peer.is_some_and(|it| all.contains(&it)))
+                && request
+                    .scope
+                    .peers
+                    .as_ref()
+                    .is_none_or(|all| peer.iter().any(|it| all.contains(it)))
         }
     }
 }

@@ -49,6 +49,12 @@ impl HostTable {
         state.owners.get(&address).copied().filter(|host| state.networks.contains_key(host))
     }
 
+    /// Returns the containers and clients that use the network stack of `network`.
+    pub(crate) fn members(&self, network: HostId) -> Vec<HostId> {
+        let state = self.0.lock();
+        state.networks.iter().filter(|(_, it)| **it == network).map(|(host, _)| *host).collect()
+    }
+
     /// Returns the name of the host that has an address, or that had it last.
     pub fn owner_name(&self, address: IpAddr) -> Option<Name> {
         let state = self.0.lock();

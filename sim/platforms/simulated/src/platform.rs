@@ -397,16 +397,12 @@ impl Platform for SimulatedPlatform {
         self.interceptors.change_network(host, |network| network.is_powered = on);
     }
 
-    fn arm_failpoint(&self, mut request: FailpointRequest) -> Result<ArmedFailpoint, String> {
-        // A send is identified by the peer's address, but a call by the owner of its socket.
-        if !matches!(request.event, file::FailpointEvent::Call(_)) {
-            request.peers.iter_mut().flatten().for_each(|peer| *peer = self.network_of(*peer));
-        }
+    fn arm_failpoint(&self, request: FailpointRequest) -> Result<ArmedFailpoint, String> {
         let (armed, record) = (self.options.failpoints.arm(request), self.activity_recorder());
         let hit = armed.hit.inspect(move |hit| {
             record(hit.host, ActivityTrigger::Failpoint(hit.description.clone()));
         });
-        Ok(ArmedFailpoint { hit: Box::pin(hit), count: armed.count })
+        Ok(ArmedFailpoint { hit: Box::pin(hit), ..armed })
     }
 
     fn damage_files(

@@ -30,6 +30,7 @@ use super::choose::TargetChooser;
 use super::fault_coverage::{FaultCoverage, INSTANT_ID};
 use super::roles::RoleBindings;
 use crate::platform::SystemFuture;
+pub(super) use failpoint::FailpointNames;
 
 /// Delay between power-on and the container start, so that the control plane observes the previous
 /// process's exit first.

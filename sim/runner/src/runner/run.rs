@@ -301,6 +301,7 @@ impl<'a> ScenarioRun<'a> {
                 }
                 () = self.runner.platform.hosts_changed() => {
                     self.faults.hosts_changed();
+                    self.update_failpoint_scopes();
                     self.runner.progress.hosts_known(&*self.runner.system);
                 }
                 Some(()) = self.command_futures.next() => {}

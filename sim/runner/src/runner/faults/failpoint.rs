@@ -8,31 +8,49 @@ use squall_scenario::file::{Failpoint, Links};
 use squall_scenario::units::text::duration;
 
 use super::{Condition, FaultInjector};
-use crate::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
+use crate::platform::{ArmedFailpoint, FailpointHit, FailpointRequest, FailpointScope};
 use crate::runner::fault_coverage::Effect;
 use crate::runner::roles::resolve_name;
 
+/// The target and the peer of a failpoint. Neither is a role.
+pub(in crate::runner) struct FailpointNames {
+    target: String,
+    peer: Option<String>,
+}
+
 impl FaultInjector<'_> {
-    /// Arms a failpoint in the containers that its target currently matches.
+    /// Arms a failpoint. Returns it with its roles resolved, for [`Self::scope`].
     pub(in crate::runner) fn arm(
         &self,
         failpoint: &Failpoint,
         stalls: bool,
-    ) -> Result<ArmedFailpoint, String> {
-        let peers = match failpoint.peer() {
-            Some(peer) => Some(self.hosts_named(&resolve_name(peer, self.runner)?)),
-            None => None,
+    ) -> Result<(FailpointNames, ArmedFailpoint), String> {
+        let names = FailpointNames {
+            peer: failpoint.peer().map(|peer| resolve_name(peer, self.runner)).transpose()?,
+            target: resolve_name(&failpoint.target, self.runner)?,
         };
-        let target = resolve_name(&failpoint.target, self.runner)?;
+        let request = FailpointRequest {
+            scope: self.scope(&names),
+            event: failpoint.event.clone(),
+            nth: failpoint.nth,
+            stalls,
+        };
+        Ok((names, self.runner.platform.arm_failpoint(request)?))
+    }
+
+    /// Returns the hosts that the names of a failpoint currently match.
+    pub(in crate::runner) fn scope(
+        &self,
+        FailpointNames { target, peer }: &FailpointNames,
+    ) -> FailpointScope {
         let hosts = if target.contains('*') {
             let mut services = self.runner.system.services();
-            services.retain(|name| squall_host::pattern::text(&target, name));
+            services.retain(|name| squall_host::pattern::text(target, name));
             services.iter().flat_map(|name| self.hosts_named(name)).collect()
         } else {
-            self.hosts_named(&target)
+            self.hosts_named(target)
         };
-        let (event, nth) = (failpoint.event.clone(), failpoint.nth);
-        self.runner.platform.arm_failpoint(FailpointRequest { hosts, peers, event, nth, stalls })
+        FailpointScope { hosts, peers: peer.as_ref().map(|peer| self.hosts_named(peer)) }
     }
 
     /// Returns the name by which steps target the container or pod on a host.

@@ -16,11 +16,12 @@ use squall_scenario::timeline::TimelineEvent;
 
 use super::ScenarioRun;
 use crate::platform::{ArmedFailpoint, FailpointHit, HeldCall};
+use crate::runner::faults::FailpointNames;
 
 /// The state of the failpoints, by timeline event id.
 #[derive(Default)]
 pub(super) struct Failpoints {
-    armed: BTreeMap<usize, (ScenarioStep, Failpoint, ArmedFailpoint)>,
+    armed: BTreeMap<usize, ArmedStep>,
     /// The stalled threads, each with the name of its container.
     stalled: BTreeMap<usize, (String, FailpointHit)>,
     /// The failpoints that have fired, and whose action follows a `delay`.
@@ -30,11 +31,18 @@ pub(super) struct Failpoints {
     fired: BTreeMap<usize, Failpoint>,
 }
 
+struct ArmedStep {
+    step: ScenarioStep,
+    when: Failpoint,
+    names: FailpointNames,
+    armed: ArmedFailpoint,
+}
+
 impl Failpoints {
     /// Waits until an armed failpoint fires, and returns its event id. Cancel-safe.
     pub(super) async fn next_hit(&mut self) -> (usize, FailpointHit) {
         poll_fn(|cx| {
-            let hit = self.armed.iter_mut().find_map(|(id, (_, _, armed))| {
+            let hit = self.armed.iter_mut().find_map(|(id, ArmedStep { armed, .. })| {
                 match armed.hit.poll_unpin(cx) {
                     Poll::Ready(hit) => Some((*id, hit)),
                     Poll::Pending => None,
@@ -54,9 +62,18 @@ impl ScenarioRun<'_> {
         }
         let (step, when) = (ScenarioStep::clone(&event.step), when.clone());
         match self.faults.arm(&when, step.stall().is_some()) {
-            Ok(armed) => drop(self.failpoints.armed.insert(event.id, (step, when, armed))),
+            Ok((names, armed)) => {
+                self.failpoints.armed.insert(event.id, ArmedStep { step, when, names, armed });
+            }
             Err(why) if self.faults.may_lack_roles() => self.report_miss(&when, &step.action, &why),
             Err(why) => self.fail_step(&format!("the failpoint {when}"), &why),
+        }
+    }
+
+    /// Applies the armed failpoints to the hosts that their names now match.
+    pub(super) fn update_failpoint_scopes(&self) {
+        for ArmedStep { names, armed, .. } in self.failpoints.armed.values() {
+            (armed.set_scope)(self.faults.scope(names));
         }
     }
 
@@ -74,7 +91,9 @@ impl ScenarioRun<'_> {
 
     /// Schedules the action of a failpoint that has fired, and the undo event of that action.
     pub(super) fn fire(&mut self, id: usize, mut hit: FailpointHit) {
-        let Some((mut step, when, _)) = self.failpoints.armed.remove(&id) else { return };
+        let Some(ArmedStep { mut step, when, .. }) = self.failpoints.armed.remove(&id) else {
+            return;
+        };
         self.pending.retain(|event| event.id != id);
         self.failpoints.fired.insert(id, when.clone());
         let container = self.faults.container_name(hit.host).unwrap_or(when.target.value);
@@ -172,7 +191,9 @@ impl ScenarioRun<'_> {
 
     /// Disarms a failpoint, if it has not fired, and reports it.
     fn disarm(&mut self, id: usize) {
-        let Some((step, when, armed)) = self.failpoints.armed.remove(&id) else { return };
+        let Some(ArmedStep { step, when, armed, .. }) = self.failpoints.armed.remove(&id) else {
+            return;
+        };
         let reason = match (armed.count)() {
             0 => "it never fired, because the event did not occur".to_owned(),
             count => format!("it never fired: `nth` is {}, but the count was {count}", when.nth),
