@@ -257,6 +257,8 @@ pub struct JobCompletion {
     /// Number of pod failures after which the Job fails.
     pub backoff_limit: u32,
     pub active_deadline: Option<Duration>,
+    /// The time after the end of the Job at which its pods are deleted.
+    pub ttl: Option<Duration>,
 }
 
 impl JobCompletion {
@@ -574,6 +576,15 @@ pub struct DisruptionBudget {
     /// Selects the pods that the budget covers.
     pub selector: BTreeMap<String, String>,
     pub limit: DisruptionLimit,
+    /// `unhealthyPodEvictionPolicy: AlwaysAllow`
+    pub always_evicts_unready: bool,
+}
+
+impl DisruptionBudget {
+    /// Returns true if the budget covers a pod with this namespace and these labels.
+    pub fn selects_pod(&self, namespace: &str, labels: &BTreeMap<String, String>) -> bool {
+        self.namespace == namespace && selects(&self.selector, labels)
+    }
 }
 
 /// The `minAvailable` or `maxUnavailable` of a PodDisruptionBudget.

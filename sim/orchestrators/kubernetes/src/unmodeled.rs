@@ -56,7 +56,6 @@ const VALUES: &[(&str, &str, Option<&str>)] = &[
     ("setHostnameAsFQDN", "true", None),
     ("suspend", "true", None),
     ("trafficDistribution", "PreferSameNode", None),
-    ("unhealthyPodEvictionPolicy", "AlwaysAllow", None),
     ("whenScaled", "Delete", None),
 ];
 

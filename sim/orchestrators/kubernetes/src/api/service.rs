@@ -80,6 +80,6 @@ types! {
         minAvailable: Option<IntOrString>,
         maxUnavailable: Option<IntOrString>,
         selector: LabelSelector,
-        unhealthyPodEvictionPolicy = Only(&["IfHealthyBudget"]),
+        unhealthyPodEvictionPolicy: String,
     }
 }

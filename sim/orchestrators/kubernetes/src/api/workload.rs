@@ -137,10 +137,10 @@ types! {
         parallelism: Option<i32>,
         backoffLimit: Option<i32>,
         activeDeadlineSeconds: Option<i64>,
+        ttlSecondsAfterFinished: Option<i64>,
         completionMode = Only(&["NonIndexed"]),
         suspend = Only(&["false"]),
         manualSelector = Only(&["false"]),
-        ttlSecondsAfterFinished = Irrelevant("finished Jobs are never removed"),
         .. "backoffLimitPerIndex managedBy maxFailedIndexes podFailurePolicy podReplacementPolicy selector",
            "successPolicy"
     }

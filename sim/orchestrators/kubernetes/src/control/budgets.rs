@@ -7,9 +7,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Kube;
+use super::owners::WorkloadState;
 use super::pods::{ClusterPod, PodId, PodPhase};
 use super::state::KubeState;
-use crate::plan::{DisruptionBudget, DisruptionLimit, selects};
+use crate::plan::{CountOrPercent, DisruptionBudget, DisruptionLimit, WorkloadKind};
 
 /// The delay before kubectl retries a rejected eviction (k8s.io/kubectl, `pkg/drain/drain.go`).
 const EVICTION_RETRY: Duration = Duration::from_secs(5);
@@ -21,6 +22,13 @@ impl Kube {
         let ids = state.node(node).map(|node| state.evictable_pods(node)).unwrap_or_default();
         let pods = ids.into_iter().filter_map(|id| state.pod(id));
         pods.filter(|pod| pod.active()).map(|pod| state.shown(pod)).collect()
+    }
+
+    /// Returns why a pod on the node cannot be evicted now, if there is such a pod.
+    pub fn eviction_error(&self, node: &str) -> Option<String> {
+        let state = self.inner.lock();
+        let pods = state.evictable_pods(state.node(node).ok()?);
+        pods.into_iter().find_map(|id| state.eviction_error(id))
     }
 
     /// `kubectl drain`: cordons the node, evicts its pods and waits until they are gone. As in
@@ -38,12 +46,9 @@ impl Kube {
         loop {
             waiting.retain(|&id| {
                 let mut state = inner.lock();
-                if let Some(budget) = state.blocking_budget(id) {
+                if let Some(error) = state.eviction_error(id) {
                     drop(state);
-                    let message = format!(
-                        "eviction blocked by PodDisruptionBudget {budget}, retrying in 5 s"
-                    );
-                    inner.note(id, message);
+                    inner.note(id, format!("eviction blocked, retrying in 5 s: {error}"));
                     return true;
                 }
                 state.delete(id, None, Instant::now());
@@ -76,39 +81,65 @@ impl Kube {
 }
 
 impl KubeState {
-    /// Returns the name of the budget that blocks the eviction of a pod, if any.
-    fn blocking_budget(&self, id: PodId) -> Option<String> {
-        let pod = self.pod(id).filter(|pod| pod.active())?;
-        let applies =
-            |budget: &&DisruptionBudget| budget.covers(pod) && pod.phase != PodPhase::Pending;
-        let blocks = |budget: &&DisruptionBudget| {
-            let (healthy, needed) = self.health(budget);
-            // An unready pod can be evicted if enough others are ready (`IfHealthyBudget`).
-            healthy - usize::from(pod.ready.is_some()) < needed
+    /// Returns why the API server rejects the eviction of a pod, if it does.
+    fn eviction_error(&self, id: PodId) -> Option<String> {
+        let pod = self.pod(id).filter(|pod| pod.active() && pod.phase != PodPhase::Pending)?;
+        let mut budgets = self.budgets.iter().filter(|budget| budget.covers(pod));
+        let budget = budgets.next()?;
+        if let Some(other) = budgets.next() {
+            let (pod, one, other) = (&pod.name, &budget.name, &other.name);
+            return Some(format!("{pod} has more than one PodDisruptionBudget: {one} and {other}"));
+        }
+
+        let is_ready = pod.ready.is_some();
+        if !is_ready && budget.always_evicts_unready {
+            return None;
+        }
+        let covered = self.pods().filter(|it| budget.covers(it));
+        let ready = covered.filter(|it| it.active() && it.ready.is_some()).count() as u32;
+        let reason = match self.required_pods(budget) {
+            Ok(required) if ready - u32::from(is_ready) >= required => return None,
+            Ok(required) => format!("ready pods: {ready}, required: {required}"),
+            Err(reason) => reason,
         };
-        let found = self.budgets.iter().filter(applies).find(blocks);
-        found.map(|budget| budget.name.clone())
+        Some(format!(
+            "PodDisruptionBudget {} forbids evicting {} ({reason})",
+            budget.name, pod.name
+        ))
     }
 
-    /// Returns the current and the required number of ready pods for a budget.
-    fn health(&self, budget: &DisruptionBudget) -> (usize, usize) {
-        let pods = || self.pods().filter(|pod| budget.covers(pod));
-        let healthy = pods().filter(|pod| pod.active() && pod.ready.is_some());
-        let owners: BTreeSet<usize> = pods().map(|pod| pod.owner).collect();
-        let owners = owners.into_iter().map(|owner| &self.owners[owner]);
-        let expected: u32 = owners.map(|owner| owner.replicas).sum();
-        let needed = match budget.limit {
-            DisruptionLimit::Available(amount) => amount.to_count(expected, true),
-            DisruptionLimit::Unavailable(amount) => {
-                expected.saturating_sub(amount.to_count(expected, true))
+    /// Returns the number of pods that must remain ready, or why the budget allows no disruption.
+    fn required_pods(&self, budget: &DisruptionBudget) -> Result<u32, String> {
+        if let DisruptionLimit::Available(CountOrPercent::Count(count)) = budget.limit {
+            return Ok(count);
+        }
+
+        // Any other limit is relative to the scale of the owners, including those of finished pods.
+        let covered = self.pods().filter(|pod| budget.covers(pod));
+        let mut expected = 0;
+        for owner in BTreeSet::from_iter(covered.map(|pod| pod.owner)) {
+            let WorkloadState { workload, shown, replicas, .. } = &self.owners[owner];
+            match &workload.kind {
+                WorkloadKind::Pod => {}
+                kind if kind.is_scalable() => expected += replicas,
+                kind => {
+                    return Err(format!("it also selects a pod of the {} {shown}", kind.name()));
+                }
             }
-        };
-        (healthy.count(), needed as usize)
+        }
+
+        match budget.limit {
+            _ if expected == 0 => Err("it selects only pods without a controller".to_owned()),
+            DisruptionLimit::Available(amount) => Ok(amount.to_count(expected, true)),
+            DisruptionLimit::Unavailable(amount) => {
+                Ok(expected.saturating_sub(amount.to_count(expected, true)))
+            }
+        }
     }
 }
 
 impl DisruptionBudget {
     fn covers(&self, pod: &ClusterPod) -> bool {
-        pod.namespace == self.namespace && selects(&self.selector, &pod.labels)
+        self.selects_pod(&pod.namespace, &pod.labels)
     }
 }

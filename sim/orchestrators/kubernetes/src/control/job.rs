@@ -1,6 +1,6 @@
 //! The Job controller (k8s.io/kubernetes, `pkg/controller/job/job_controller.go`).
 //!
-//! Out of scope: indexed Jobs, suspension, TTL after completion.
+//! Out of scope: indexed Jobs and suspension.
 
 use std::time::Duration;
 
@@ -30,6 +30,8 @@ pub(super) struct JobState {
     failed: u32,
     last_failure: Option<Instant>,
     pub(super) end: Option<Result<(), String>>,
+    /// When the pods are deleted, if the Job has ended and has a TTL.
+    expires_at: Option<Instant>,
 }
 
 impl KubeState {
@@ -56,6 +58,10 @@ impl KubeState {
         actions: &mut ReconcileActions,
     ) {
         if state.end.is_some() {
+            if state.expires_at.take_if(|at| *at <= now).is_some() {
+                actions.delete.extend(self.job_pods(owner, state).map(|pod| pod.id));
+            }
+            actions.requeue_at = state.expires_at.into_iter().chain(actions.requeue_at).min();
             return;
         }
         self.count_ended(owner, state, now);
@@ -77,6 +83,7 @@ impl KubeState {
             state.end = Some(Err(reason));
         }
         if state.end.is_some() {
+            state.expires_at = job.ttl.and_then(|ttl| now.checked_add(ttl));
             actions.ended = true;
             actions.delete.extend(active);
             return;

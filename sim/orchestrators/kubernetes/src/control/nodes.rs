@@ -66,9 +66,11 @@ impl KubeState {
         node.is_none_or(|node| self.nodes[node].powered)
     }
 
-    /// Returns the pods that are evicted from a drained or unreachable node.
+    /// Returns the pods that are evicted from a drained or unreachable node. The generated ingress controller
+    /// represents a part of the cluster, and stays.
     pub(super) fn evictable_pods(&self, node: usize) -> Vec<PodId> {
         let pods = self.pods().filter(|pod| pod.node == Some(node) && !self.is_daemon_pod(pod));
+        let pods = pods.filter(|pod| !self.owners[pod.owner].workload.is_generated());
         pods.map(|pod| pod.id).collect()
     }
 }

@@ -36,6 +36,7 @@ pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<D
         name: object.name.clone(),
         selector: spec.selector.matchLabels.clone(),
         limit,
+        always_evicts_unready: spec.unhealthyPodEvictionPolicy == "AlwaysAllow",
     })
 }
 
@@ -61,6 +62,7 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
                 if selected(plan, namespace, labels).next().is_none() {
                     field.key("selector").warn("no pod has these labels");
                 }
+                check_budget(plan, object, &field);
             }
             Typed::StatefulSet(set) => {
                 let name = set.spec.as_ref().map_or("", |spec| &spec.serviceName);
@@ -86,6 +88,27 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
             let field = object.root(notes).at("metadata.namespace");
             field.warn_with(message, help);
         }
+    }
+}
+
+/// Warns if the disruption controller cannot compute the number of pods that a budget expects.
+fn check_budget(plan: &KubePlan, object: &ManifestObject, field: &FieldPath<'_>) {
+    let mut budgets = plan.budgets.iter();
+    let budget = budgets.find(|it| it.name == object.name && it.namespace == object.namespace);
+    let needs_scale = |it: &&DisruptionBudget| {
+        !matches!(it.limit, DisruptionLimit::Available(CountOrPercent::Count(_)))
+    };
+    let Some(budget) = budget.filter(needs_scale) else { return };
+
+    let mut workloads = selected(plan, &budget.namespace, &budget.selector);
+    if let Some(WorkloadPlan { kind, name, .. }) =
+        workloads.find(|it| it.kind.is_job()).map(|it| &**it)
+    {
+        let message = format!(
+            "while a pod of the {} {name} exists, the budget blocks every eviction",
+            kind.name()
+        );
+        field.key("selector").warn_with(message, "use labels that its pods do not have");
     }
 }
 

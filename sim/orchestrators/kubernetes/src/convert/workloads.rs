@@ -233,14 +233,13 @@ fn stateful(spec: &StatefulSetSpec, field: &FieldPath<'_>) -> StatefulPolicy {
 
 fn job(spec: &JobSpec, field: &FieldPath<'_>) -> JobCompletion {
     let count = |key, value, default| values::count(value, default, &field.key(key));
+    let seconds = |key, value| values::seconds(Some(value), 0, &field.key(key));
     JobCompletion {
         completions: spec.completions.map(|value| count("completions", Some(value), 1)),
         parallelism: values::replicas(spec.parallelism, &field.key("parallelism")),
         backoff_limit: count("backoffLimit", spec.backoffLimit, BACKOFF_DEFAULT),
-        active_deadline: spec.activeDeadlineSeconds.map(|seconds| {
-            let field = field.key("activeDeadlineSeconds");
-            values::seconds(Some(seconds), 0, &field)
-        }),
+        active_deadline: spec.activeDeadlineSeconds.map(|it| seconds("activeDeadlineSeconds", it)),
+        ttl: spec.ttlSecondsAfterFinished.map(|it| seconds("ttlSecondsAfterFinished", it)),
     }
 }
 

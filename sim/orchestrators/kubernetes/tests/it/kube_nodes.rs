@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use squall_kubernetes::Kube;
 use squall_kubernetes::plan::{
-    CountOrPercent, DisruptionBudget, DisruptionLimit, ServiceAddress, WorkloadKind,
+    CountOrPercent, DisruptionBudget, DisruptionLimit, JobCompletion, PodRestartPolicy,
+    PodTemplate, ServiceAddress, WorkloadKind,
 };
 
 use crate::common::hosts::Fake;
 use crate::common::kube::{
-    VIRTUAL, cluster, deployment, plan, pod_statuses, ready, secs, service, sleep_ms, stateful,
-    strip_timestamps, template, up, web_plan, workload,
+    VIRTUAL, cluster, deployment, job, plan, pod_statuses, ready, secs, service, sleep_ms,
+    stateful, strip_timestamps, template, up, web_plan, workload,
 };
 
 fn power(kube: &Kube, fake: &Fake, node: &str, on: bool) {
@@ -94,7 +95,43 @@ fn budget(limit: DisruptionLimit) -> DisruptionBudget {
         name: "web".to_owned(),
         selector: BTreeMap::from([("app".to_owned(), "web".to_owned())]),
         limit,
+        always_evicts_unready: false,
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn relative_budget_blocks_evictions_while_it_selects_a_pod_of_a_job() {
+    let one = CountOrPercent::Count(1);
+    for (limit, is_blocked) in
+        [(DisruptionLimit::Unavailable(one), true), (DisruptionLimit::Available(one), false)]
+    {
+        let WorkloadKind::Job(completion) = job(1, 1, 0) else { unreachable!() };
+        let kind = WorkloadKind::Job(JobCompletion { ttl: Some(secs(60)), ..completion });
+        let pod = PodTemplate { restart: PodRestartPolicy::Never, ..template("web") };
+        let mut both = plan(
+            vec![deployment("web", 3, template("web")), workload(kind, "task", 1, pod)],
+            vec![],
+        );
+        both.budgets = vec![budget(limit)];
+        let (kube, fake) = cluster(both);
+        fake.exit_after("task*", 100, 0);
+        kube.up(secs(30)).await.unwrap();
+
+        let error = kube.eviction_error("agent-0");
+        assert_eq!(error.is_some_and(|it| it.contains("a pod of the Job task")), is_blocked);
+        sleep_ms(61_000).await;
+        assert_eq!((kube.eviction_error("agent-0"), kube.pods().len()), (None, 3));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pod_with_two_budgets_cannot_be_evicted() {
+    let mut three = plan(vec![deployment("web", 3, template("web"))], vec![]);
+    three.budgets = vec![budget(DisruptionLimit::Available(CountOrPercent::Count(1))); 2];
+    let (kube, _) = up(three).await;
+
+    assert!(tokio::time::timeout(secs(100), kube.drain("agent-0")).await.is_err());
+    assert!(kube.eviction_error("agent-0").unwrap().contains("more than one PodDisruptionBudget"));
 }
 
 #[tokio::test(start_paused = true)]

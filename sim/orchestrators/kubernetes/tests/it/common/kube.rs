@@ -158,6 +158,7 @@ pub(crate) fn job(completions: u32, parallelism: u32, backoff_limit: u32) -> Wor
         parallelism,
         backoff_limit,
         active_deadline: None,
+        ttl: None,
     })
 }
 
