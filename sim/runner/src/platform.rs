@@ -353,6 +353,11 @@ pub trait SystemUnderTest: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns why a drain of `node` does not end, if the eviction of a pod is rejected.
+    fn eviction_error(&self, _node: &str) -> Option<String> {
+        None
+    }
+
     /// Scales a service to `replicas` containers.
     fn scale(&self, service: &str, replicas: u32) -> SystemFuture;
 

@@ -26,6 +26,7 @@ pub enum Check {
     NoUnexpectedExit,
     ServicesRecover,
     NodesServe,
+    DrainCompletes,
     SystemServes,
     ChecksCanFail,
     EveryStepIsDone,
@@ -58,7 +59,7 @@ pub enum CheckEffect {
     Inconclusive { remedy: &'static str },
 }
 
-pub static CHECKS: [CheckRow; 18] = [
+pub static CHECKS: [CheckRow; 19] = [
     CheckRow {
         check: Check::SystemStarts,
         name: THE_SYSTEM_STARTS,
@@ -99,6 +100,13 @@ pub static CHECKS: [CheckRow; 18] = [
         name: "nodes-serve",
         condition: "after the quiet period, a [generated workload](database.md) cannot read from a node, or write to any, for `recovery.within`; after a disk fault it has no answer instead",
         effect: CheckEffect::Fails { setting: "`default_properties: {nodes-serve: false}`" },
+        evaluate: None,
+    },
+    CheckRow {
+        check: Check::DrainCompletes,
+        name: "drain-completes",
+        condition: "a drain still cannot evict a pod 120 s after the last phase (rule 3)",
+        effect: CheckEffect::Fails { setting: "a longer phase, or `cordon` instead of `drain`" },
         evaluate: None,
     },
     CheckRow {

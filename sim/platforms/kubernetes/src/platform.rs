@@ -352,6 +352,20 @@ impl ClusterPlatform {
         format!("label node {node} --overwrite {LABEL}={}", self.system().owner)
     }
 
+    /// Evicts the pods of a cordoned node. It never returns while a budget forbids that, so it has no
+    /// timeout and does not take the command lock.
+    async fn drain(&self, node: &str) -> Result<(), String> {
+        let args = ["drain", "--ignore-daemonsets", "--delete-emptydir-data", "--force", node];
+        let output = self.system().kubectl.spawn(args, "")?.wait_async().await?;
+        match output.into_text() {
+            // `kubectl` does not retry this rejection.
+            Err(error) if error.reason.contains("more than one PodDisruptionBudget") => {
+                std::future::pending().await
+            }
+            result => result.map(drop).map_err(|error| error.reason),
+        }
+    }
+
     /// Waits until a workload is rolled out, complete or ready, depending on its kind.
     async fn wait_for_workload(&self, workload: &WorkloadPlan) -> Result<(), String> {
         let limit_s = self.system().startup_timeout.as_secs();
@@ -363,6 +377,9 @@ impl ClusterPlatform {
             // `rollout status` rejects the OnDelete strategy.
             WorkloadKind::DaemonSet(policy) if policy.rolling.is_none() => {
                 wait(&format!("jsonpath={{.status.numberReady}}={}", workload.replicas))
+            }
+            WorkloadKind::StatefulSet(ref policy) if policy.on_delete => {
+                wait(&format!("jsonpath={{.status.availableReplicas}}={}", workload.replicas))
             }
             WorkloadKind::Deployment(_)
             | WorkloadKind::StatefulSet(_)
@@ -667,6 +684,15 @@ impl SystemUnderTest for ClusterPlatform {
         Box::pin(ready(Err(UNSUPPORTED.to_owned())))
     }
 
+    fn eviction_error(&self, node: &str) -> Option<String> {
+        let is_daemon = |pod: &ClusterPod| {
+            self.workload(&pod.workload)
+                .is_ok_and(|it| matches!(it.kind, WorkloadKind::DaemonSet(_)))
+        };
+        let pod = self.targets(node).into_iter().find(|it| !it.is_terminating && !is_daemon(it))?;
+        Some(format!("the API server has not accepted the eviction of {}", pod.name))
+    }
+
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {
         self.command(workload, &format!("scale {{}} --replicas={replicas}"))
     }
@@ -697,9 +723,7 @@ impl SystemUnderTest for ClusterPlatform {
                 let (platform, node, closed) = (self.clone(), target.clone(), of_node("cordon"));
                 Box::pin(async move {
                     closed.await?;
-                    // This is slow, so it does not take the command lock.
-                    let drain = "drain --ignore-daemonsets --delete-emptydir-data --force";
-                    platform.system().kubectl.run(&format!("{drain} {node}")).await.map(drop)
+                    platform.drain(&node).await
                 })
             }
             KubectlVerb::Cordon => of_node("cordon"),

@@ -222,7 +222,9 @@ impl<'a> PlannedSteps<'a> {
                 | ProcessAction::Signal(_),
             ) => vec![("sends a signal to processes".to_owned(), Ok(NodeRequirement::Processes))],
             Fault::Kubectl(verb) if verb.targets_nodes() => {
-                targets.names().iter().filter_map(|node| self.unknown_node(node)).collect()
+                let mut nodes = targets.names();
+                nodes.retain(|name| self.manifests.parameters.nodes.contains(name));
+                nodes.iter().filter_map(|node| self.unknown_node(node)).collect()
             }
             Fault::Link(faults) => {
                 let requirements = faults.iter().filter_map(|fault| {

@@ -145,6 +145,10 @@ impl SystemUnderTest for KubernetesSystem {
         self.kube.evictable_pods(node)
     }
 
+    fn eviction_error(&self, node: &str) -> Option<String> {
+        self.kube.eviction_error(node)
+    }
+
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {
         let (kube, workload) = (self.kube.clone(), self.target(workload));
         Box::pin(async move { kube.scale(&workload, replicas).await })

@@ -62,6 +62,8 @@ pub(super) struct FaultInjector<'a> {
     stopped: BTreeSet<String>,
     /// The nodes that a step has cordoned or drained, and that none has uncordoned since.
     cordoned: BTreeSet<String>,
+    /// The node of each drain, by the description of its step.
+    drains: BTreeMap<String, String>,
     /// The number of replicas that each service had before a step scaled it to 0.
     scaled_to_zero: BTreeMap<String, u32>,
     recurring: Vec<RecurringTarget>,
@@ -95,6 +97,7 @@ impl<'a> FaultInjector<'a> {
             missed: BTreeSet::new(),
             stopped: BTreeSet::new(),
             cordoned: BTreeSet::new(),
+            drains: BTreeMap::new(),
             scaled_to_zero: BTreeMap::new(),
             recurring: Vec::new(),
         };
@@ -563,7 +566,15 @@ impl<'a> FaultInjector<'a> {
             self.runner.journal.record(TimedEvent { targets: vec![target.into()], ..event });
         }
         let command = KubectlCommand { verb: verb.clone(), target: target.to_owned() };
+        if *verb == KubectlVerb::Drain {
+            self.drains.insert(command.to_string(), target.to_owned());
+        }
         (command.to_string(), self.runner.system.kubectl(command))
+    }
+
+    /// Returns why a step does not end, if it is a drain that cannot evict a pod.
+    pub(super) fn eviction_error(&self, step: &str) -> Option<String> {
+        self.runner.system.eviction_error(self.drains.get(step)?)
     }
 
     fn heal(&mut self, healed: HealScope) -> Vec<RunningStep> {

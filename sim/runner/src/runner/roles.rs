@@ -1,9 +1,9 @@
-//! Resolves the roles that steps target to containers, and the pods of a power step to their nodes.
+//! Resolves the roles that steps target to containers, and the pods of a step on nodes to their nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_chaos::SelectablePod;
-use squall_record::{Line, Name, Pods, pod_name};
+use squall_record::{FaultClass, Line, Name, Pods, pod_name};
 
 use super::Runner;
 use super::leaders::is_candidate;
@@ -17,7 +17,7 @@ use squall_scenario::timeline::TimelineEvent;
 pub(super) struct RoleBindings {
     /// The resolved action of each step, by event id.
     actions: BTreeMap<usize, StepAction>,
-    /// The node that `power_off` selected for each target, whose pod may have moved since.
+    /// The node that `power_off`, `drain` or `cordon` selected for each target, whose pod may have moved since.
     nodes: BTreeMap<String, String>,
 }
 
@@ -35,11 +35,11 @@ impl RoleBindings {
         let mut act = event.step.action.clone();
         match &mut act {
             StepAction::Fault(fault, FaultTargets::Hosts(names))
-                if matches!(fault, Fault::PowerOff | Fault::PowerOn)
-                    && !runner.outline.nodes.is_empty() =>
+                if targets_nodes(fault) && !runner.outline.nodes.is_empty() =>
             {
                 for Located { value: name, .. } in names.iter_mut() {
-                    let earlier = self.nodes.remove(&*name).filter(|_| *fault == Fault::PowerOn);
+                    let earlier =
+                        self.nodes.remove(&*name).filter(|_| fault.class() == FaultClass::Repair);
                     let node = earlier.map_or_else(|| current_node(name, runner), Ok)?;
                     self.nodes.insert(std::mem::replace(name, node.clone()), node);
                 }
@@ -60,6 +60,13 @@ impl RoleBindings {
         }
         self.actions.insert(event.id, act.clone());
         Ok(Some(act))
+    }
+}
+
+fn targets_nodes(fault: &Fault) -> bool {
+    match fault {
+        Fault::Kubectl(verb) => verb.targets_nodes(),
+        other => matches!(other, Fault::PowerOff | Fault::PowerOn),
     }
 }
 

@@ -240,7 +240,7 @@ pub(super) enum RawAction {
     /// Change the image of workloads, like `kubectl set image`: `{WORKLOAD: IMAGE}`. Applies to the
     /// container with the same image name, or else the first.
     SetImage(OrderedMap<Located<String>, String>),
-    /// Evict pods from these nodes, like `kubectl drain --ignore-daemonsets`.
+    /// Evict pods from these nodes, or from the nodes of these pods, like `kubectl drain --ignore-daemonsets`.
     Drain(RawNames),
     /// Mark these nodes unschedulable, like `kubectl cordon`.
     Cordon(RawNames),

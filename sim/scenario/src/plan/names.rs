@@ -171,7 +171,7 @@ impl TargetLookup<'_> {
             Fault::Process(_) | Fault::Stall(_) | Fault::Pod(_) | Fault::Command(_) => {
                 self.target(name)
             }
-            Fault::PowerOff | Fault::PowerOn => self.powered(name),
+            Fault::PowerOff | Fault::PowerOn => self.node(name),
             Fault::Link(_) | Fault::Reset => self.link_end(name),
             Fault::Host(_) => self.end(name),
             Fault::Kubectl(verb) => self.kubectl(verb, name),
@@ -304,8 +304,8 @@ impl TargetLookup<'_> {
         })
     }
 
-    /// Checks the target of a power step. In Kubernetes, the help also lists the nodes.
-    fn powered(&mut self, name: &Located<String>) {
+    /// Checks the target of a step on nodes. In Kubernetes, the help also lists the nodes.
+    fn node(&mut self, name: &Located<String>) {
         let nodes = &self.outline.nodes;
         if nodes.is_empty() || self.is_known(name) {
             return self.target(name);
@@ -325,11 +325,10 @@ impl TargetLookup<'_> {
             self.problems.add_with_help(name.line, message, help);
         } else if verb.is_rollout() {
             self.unit(name);
-        } else if !verb.targets_nodes() {
+        } else if verb.targets_nodes() {
+            self.node(name);
+        } else {
             self.target(name);
-        } else if !nodes.contains(&name.value) {
-            let message = format!("unknown node `{}` in the cluster", name.value);
-            self.problems.add_with_help(name.line, message, format!("nodes: {}", nodes.join(", ")));
         }
     }
 

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use squall_check::verdict::Rules;
+use squall_check::verdict::{Check, Rules};
 use squall_container::hosts::HostId;
-use squall_record::{Event, PropertyKind, micros};
+use squall_record::{Event, Invariant, Property, PropertyKind, micros};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::timeline::{Timeline, TimelinePart};
 use squall_workload::generated::Stage;
@@ -145,10 +145,24 @@ impl ScenarioRun<'_> {
             }
         }
         for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
-            self.fail_step(
-                &what,
-                &format!("the step was still running {STEP_TIMEOUT:?} after healing"),
-            );
+            match self.faults.eviction_error(&what) {
+                Some(error) => {
+                    let detail = format!("`{what}` does not end: {error}");
+                    let property = Some(Property {
+                        kind: PropertyKind::Default,
+                        location: None,
+                        example: None,
+                    });
+                    self.run_errors.push(Invariant {
+                        property,
+                        ..Check::DrainCompletes.result(Some(false), detail)
+                    });
+                }
+                None => self.fail_step(
+                    &what,
+                    &format!("the step was still running {STEP_TIMEOUT:?} after healing"),
+                ),
+            }
         }
     }
 

@@ -82,7 +82,9 @@ impl ScenarioRun<'_> {
             let reports = self.runner.journal.reports();
             reports.has_failed_expectation || reports.properties.has_failure()
         };
-        has_failed_check || verdict::has_failed(rules, &self.record_so_far())
+        has_failed_check
+            || self.run_errors.iter().any(|it| it.passed == Some(false))
+            || verdict::has_failed(rules, &self.record_so_far())
     }
 
     pub(super) fn record_so_far(&self) -> RunRecord {
