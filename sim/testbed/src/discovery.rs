@@ -10,7 +10,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::RunRecord;
 use squall_runner::RunOptions;
 use squall_scenario::file::SystemManifests;
-use squall_scenario::{Scenario, ScenarioPlan};
+use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::child::{Progress, Reporter};
@@ -58,6 +58,14 @@ impl DefaultScenario {
             outcome = (DiscoveryOutcome::Found(discovery), control);
         }
 
+        // If the system works without the order of its hooks, that order is its defect. The first run reports it.
+        if let (DiscoveryOutcome::NoWorkingRequest(_), _) = &outcome
+            && let Some(unordered) = without_hook_order(&plan)
+            && let found @ (DiscoveryOutcome::Found(_), _) = run(&unordered, project)?
+        {
+            outcome = found;
+        }
+
         let (default, record) = match outcome {
             (DiscoveryOutcome::Found(discovery), control) => {
                 (Self { plan, discovery: *discovery }, control)
@@ -100,6 +108,14 @@ pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
         }
         _ => Ok(()),
     }
+}
+
+/// Returns a plan that creates all objects at once, if `plan` has Helm hooks.
+fn without_hook_order(plan: &ScenarioPlan) -> Option<ScenarioPlan> {
+    let mut plan = plan.clone();
+    let PlannedSystem::Kubernetes(system, _) = &mut plan.cluster else { return None };
+    let has_hooks = !std::mem::take(&mut system.install_steps).is_empty();
+    has_hooks.then_some(plan)
 }
 
 /// Runs discovery and its negative control unless their result is cached, and prints the requests that failed.

@@ -19,6 +19,7 @@ mod daemon_set;
 mod deployment;
 mod endpoints;
 mod forward;
+mod install;
 mod job;
 mod kubelet;
 mod names;

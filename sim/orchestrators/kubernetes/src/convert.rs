@@ -34,10 +34,10 @@ use squall_container::{PlanningContext, program_names};
 use squall_host::{Diagnostic, Diagnostics};
 
 use super::documents::{ManifestObject, ParsedManifests};
-use super::http_routes;
 use super::plan::{KubePlan, KubeService, PodContainer};
 use super::rules::ApiRules;
 use super::source;
+use super::{hooks, http_routes};
 use sources::ConfigSources;
 
 pub(super) struct ConversionContext<'a> {
@@ -96,6 +96,7 @@ pub fn plan(
     autoscalers::apply(&mut plan, objects, &notes);
     http_routes::check(objects, &notes);
     plan.objects = source::objects(manifests);
+    plan.install_steps = hooks::install_steps(&plan.objects);
     topology::attach(&mut plan);
     workloads::distinct_names(&plan, &notes);
     selection::check(&plan, objects, &notes);

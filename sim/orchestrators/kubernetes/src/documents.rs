@@ -23,7 +23,7 @@ use super::ingress;
 use super::kustomize;
 use super::names;
 use super::unmodeled::{self, ObjectHeader, SkippedObjects};
-use super::{ManifestOptions, helm, input};
+use super::{ManifestOptions, helm, hooks, input};
 
 /// The namespace of objects that do not set one.
 pub(super) const NAMESPACE_DEFAULT: &str = "default";
@@ -351,7 +351,7 @@ impl ManifestReader {
         let reference = header.reference();
         let is_excluded = self.exclude.iter().any(|it| unmodeled::matches_object(it, &reference));
         self.references.push(reference);
-        if is_excluded || header.skip_hook(&self.notes) {
+        if is_excluded || !hooks::is_installed(&node) {
             return;
         }
         let Some(known) = header.modeled_kind() else {
@@ -398,8 +398,10 @@ impl ManifestReader {
             },
         };
         names::object(kind.name, name, &field.at("metadata.name"));
+        // A release can create an object again after it has deleted the hook of the same name.
         let first = self.objects.iter().find(|other| {
             (other.subject.as_str(), other.namespace.as_str()) == (&subject, namespace)
+                && hooks::is_temporary(&other.node) == hooks::is_temporary(&node)
         });
         if let Some(first) = first {
             let help = "a directory includes its subdirectories; to read only some files, list them in `system.kubernetes`";

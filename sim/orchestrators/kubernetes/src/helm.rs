@@ -1,7 +1,7 @@
 //! Renders a chart with the installed `helm template`.
 //!
 //! Helm's sandbox contains only a copy of the chart. Schema validation is disabled, because a schema
-//! can reference URLs. Out of scope: downloading dependencies, and hook order.
+//! can reference URLs. Out of scope: downloading dependencies.
 
 mod cache;
 mod files;

@@ -8,7 +8,7 @@ mod claims;
 pub(crate) mod network_policy;
 mod placement;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,7 @@ use squall_host::launch::{ImageFiles, MountedFile, ProgramLoader, ServiceTopolog
 use squall_host::{Diagnostic, Origin};
 use squall_record::ContainerInfo;
 
+use super::hooks::InstallStep;
 use super::schedule::CronSchedule;
 use super::source::SourceObject;
 
@@ -51,6 +52,8 @@ pub struct KubePlan {
     pub has_api_server: bool,
     /// The objects to apply when running on a real cluster.
     pub objects: Vec<Arc<SourceObject>>,
+    /// How the objects of Helm releases with hooks are created. All other objects exist before the first step.
+    pub install_steps: Vec<InstallStep>,
     /// Fields that are accepted but ignored in simulation.
     pub ignored: Vec<(String, Origin)>,
     pub warnings: Vec<Diagnostic>,
@@ -298,6 +301,8 @@ pub struct PodTemplate {
     /// PersistentVolumeClaim names, keyed by volume name. Excludes `ReadWriteMany` claims and a
     /// StatefulSet's `claims`.
     pub claims: BTreeMap<String, String>,
+    /// The kinds and names of the objects in its namespace without which a pod does not start.
+    pub required_objects: BTreeSet<(&'static str, String)>,
 }
 
 impl PodTemplate {

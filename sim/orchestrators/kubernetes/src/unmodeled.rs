@@ -98,20 +98,6 @@ impl ObjectHeader<'_> {
         })
     }
 
-    /// Returns true if this is a Helm hook that `helm install` does not run.
-    pub(super) fn skip_hook(&self, notes: &PlanningNotes) -> bool {
-        let annotations = self.node.get("metadata").and_then(|it| it.get("annotations"));
-        let Some(events) = annotations.and_then(|it| it.get("helm.sh/hook")?.text()) else {
-            return false;
-        };
-        let is_installed = events.split(',').any(|event| event.trim().ends_with("-install"));
-        if is_installed && ["Job", "Pod"].contains(&self.kind) {
-            let note = format!("helm.sh/hook: {} starts with the other objects", self.reference());
-            notes.note_ignored(&self.origin, note);
-        }
-        !is_installed
-    }
-
     pub(super) fn reference(&self) -> String {
         format!("{}/{}", self.kind, self.name)
     }

@@ -2,6 +2,7 @@
 //! that the run owns.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use itertools::Itertools;
 use serde_json::{Value, json};
@@ -46,7 +47,7 @@ pub(crate) fn scenario_namespace(namespace: &str) -> &str {
 /// The objects of a plan, ready to be created.
 pub(crate) struct AppliedObjects<'a> {
     kubectl: &'a Kubectl,
-    objects: Vec<(&'a SourceObject, Value)>,
+    objects: Vec<(&'a Arc<SourceObject>, Value)>,
     pub(crate) namespaces: BTreeSet<String>,
     label: Value,
 }
@@ -62,10 +63,10 @@ impl<'a> AppliedObjects<'a> {
         let versions = kubectl.run("api-versions").await?;
         let versions: BTreeSet<&str> = versions.lines().collect();
         let label = owner.to_string().into();
-        let objects = plan.objects.iter().filter_map(|object| {
-            let object = &**object;
-            Some((object, prepared(object, plan, &versions, &label)?))
-        });
+        let objects = plan
+            .objects
+            .iter()
+            .filter_map(|object| Some((object, prepared(object, plan, &versions, &label)?)));
         let objects: Vec<_> = objects.collect();
         let namespaces = objects.iter().filter_map(|(object, value)| {
             let metadata = &value["metadata"];
@@ -131,7 +132,8 @@ impl<'a> AppliedObjects<'a> {
 
     /// Dry-runs the objects and returns a diagnostic for each one that the API server rejects.
     pub(crate) async fn rejected(&self) -> Vec<Diagnostic> {
-        if create(self.kubectl, self.all(), DRY_RUN).await.is_ok() {
+        let all = self.all().into_iter().map(|(_, value)| value);
+        if create(self.kubectl, all.collect(), DRY_RUN).await.is_ok() {
             return Vec::new();
         }
         let mut rejected = Vec::new();
@@ -145,9 +147,9 @@ impl<'a> AppliedObjects<'a> {
     }
 
     /// Returns all objects except the namespaces.
-    pub(crate) fn all(&self) -> Vec<Value> {
+    pub(crate) fn all(&self) -> Vec<(Arc<SourceObject>, Value)> {
         let others = self.objects.iter().filter(|(object, _)| object.kind != "Namespace");
-        others.map(|(_, value)| value.clone()).collect()
+        others.map(|(object, value)| (Arc::clone(object), value.clone())).collect()
     }
 }
 

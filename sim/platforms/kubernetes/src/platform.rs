@@ -4,6 +4,7 @@
 //! server, and performs each step with the `kubectl` command that a user would run.
 
 mod commands;
+mod install;
 mod watchers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,8 +19,8 @@ use serde_json::Value;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::{HostFault, Link, RuleHit, SeededRandom};
 use squall_host::{Mutex, Program};
-use squall_kubernetes::KubePlan;
 use squall_kubernetes::plan::{KubeService, WorkloadKind, WorkloadPlan};
+use squall_kubernetes::{KubePlan, SourceObject};
 use squall_platform_common::commands::CommandTasks;
 use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::packets;
@@ -40,7 +41,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::links::{AppliedPodFaults, PodFaults};
 use crate::nodes::NodeAccess;
-use crate::objects::{create, namespace};
+use crate::objects::namespace;
 use crate::pods::{ClusterPod, PodContainer};
 use crate::{claims, power, preflight, wrapper};
 
@@ -59,7 +60,8 @@ pub(crate) struct ClusterSystem {
     pub(crate) node_names: BTreeSet<String>,
     pub(crate) plan: KubePlan,
     pub(crate) manifests: KubernetesManifests,
-    pub(crate) objects: Vec<Value>,
+    /// The objects to create, each with its source.
+    pub(crate) objects: Vec<(Arc<SourceObject>, Value)>,
     pub(crate) namespaces: BTreeSet<String>,
     /// The StorageClass whose claims Squall provisions, if any.
     pub(crate) class: Option<String>,
@@ -393,8 +395,6 @@ impl ClusterPlatform {
 
     async fn bring_up(self) -> Result<(), String> {
         let system = self.system();
-        create(&system.kubectl, system.objects.clone(), "").await?;
-        let all = try_join_all(system.plan.workloads.iter().map(|one| self.wait_for_workload(one)));
         let stuck = async {
             loop {
                 sleep(POLL_INTERVAL).await;
@@ -405,7 +405,7 @@ impl ClusterPlatform {
         };
         // The runner applies `startup_timeout`.
         tokio::select! {
-            all = all => drop(all?),
+            result = self.install() => result?,
             why = stuck => return Err(why),
         }
         for one in system.manifests.forward.clone() {

@@ -1,4 +1,4 @@
-//! Implements `kubectl apply` and `kubectl rollout status`.
+//! Waits for the workloads to be up, and implements `kubectl rollout status`.
 
 use std::ops::ControlFlow;
 use std::pin::pin;
@@ -17,24 +17,14 @@ impl Kube {
     /// Applies all objects, and waits until all rollouts and Jobs are complete and all standalone
     /// pods are ready.
     ///
-    /// Fails if a Job fails, a rollout exceeds its deadline, an ExternalName service has no target,
+    /// Fails if a Job or a hook fails, a rollout exceeds its deadline, an ExternalName service has no target,
     /// or `within` elapses. The timeout error lists the pods that are not ready.
     pub async fn up(&self, within: Duration) -> Result<(), String> {
         let inner = &self.inner;
         inner.lock().check_external()?;
-        let (services, owners) = {
-            let state = inner.lock();
-            (state.services.clone(), state.owners.len())
-        };
-        for (at, service) in services.into_iter().enumerate() {
-            tokio::spawn(inner.clone().slice(at, service.clone()));
-            tokio::spawn(inner.clone().proxy(at, service.clone()));
-            tokio::spawn(inner.clone().resolve(at, service));
-        }
-        for owner in 0..owners {
-            inner.apply(owner);
-        }
+        let owners = inner.lock().owners.len();
         let all = async {
+            inner.install().await?;
             for owner in 0..owners {
                 inner.rolled_out(owner).await?;
             }
@@ -43,6 +33,15 @@ impl Kube {
         };
         timeout(within, all).await.unwrap_or_else(|_| {
             let (state, now) = (inner.lock(), Instant::now());
+            if let Some((event, at)) = state.installation.running_hook {
+                let name = &state.owners[at].shown;
+                let pod = state.pods_of(at).last();
+                let status =
+                    pod.map(|pod| format!(" ({})", state.describe(pod))).unwrap_or_default();
+                return Err(format!(
+                    "the {event} hook {name} has not completed after {within:?}{status}"
+                ));
+            }
             let waiting = (0..owners).flat_map(|at| state.missing_of(at, now)).join("; ");
             Err(format!("the workloads are not ready after {within:?}: {waiting}"))
         })
@@ -57,7 +56,7 @@ impl Kube {
 }
 
 impl ControlPlane {
-    fn apply(self: &std::sync::Arc<Self>, at: usize) {
+    pub(super) fn apply(self: &std::sync::Arc<Self>, at: usize) {
         let now = Instant::now();
         let mut state = self.lock();
         let owner = &mut state.owners[at];
@@ -131,12 +130,13 @@ impl KubeState {
         pods.map(|since| since + min_ready).filter(|&then| then > now).min()
     }
 
-    /// Describes what is not ready yet in a workload, with its status.
-    fn missing_of(&self, at: usize, now: Instant) -> Vec<String> {
-        let owner = &self.owners[at];
-        let shown = &owner.shown;
-        let describe = |pod: &ClusterPod| match (pod.status_column(), &pod.scheduling_error) {
+    /// Returns the status of a pod, and what it waits for.
+    fn describe(&self, pod: &ClusterPod) -> String {
+        match (pod.status_column(), &pod.scheduling_error) {
             (status, Some(reason)) if pod.node.is_none() => format!("{status}: {reason}"),
+            (status, _) if let Some(missing) = self.missing_object(pod) => {
+                format!("{status}: {missing}")
+            }
             (status, _) if let Some(holder) = self.volume_holder(pod) => {
                 let error = if holder.node == pod.node {
                     ""
@@ -147,6 +147,7 @@ impl KubeState {
             }
             (status, _) if status == "Running" => match pod.unready() {
                 Some(check) => format!("Running, not ready: its probe fails, {check}"),
+                None if pod.ready.is_some() => status,
                 None => "Running, not ready".to_owned(),
             },
             (status, _) => match (pod.last_output(), pod.initializing()) {
@@ -154,7 +155,13 @@ impl KubeState {
                 (None, Some(container)) => format!("{status}: {container} is still running"),
                 (None, None) => status,
             },
-        };
+        }
+    }
+
+    /// Describes what is not ready yet in a workload, with its status.
+    fn missing_of(&self, at: usize, now: Instant) -> Vec<String> {
+        let owner = &self.owners[at];
+        let shown = &owner.shown;
         let min_ready = owner.min_ready();
         let desired = match &owner.workload.kind {
             WorkloadKind::Job(_) if matches!(owner.job.end, Some(Ok(()))) => return Vec::new(),
@@ -166,7 +173,7 @@ impl KubeState {
                 let done =
                     |pod: &ClusterPod| pod.ready.is_some() || pod.phase == PodPhase::Succeeded;
                 let missing = self.pods_of(at).filter(|pod| !done(pod));
-                let missing = missing.map(|pod| format!("{shown} ({})", describe(pod)));
+                let missing = missing.map(|pod| format!("{shown} ({})", self.describe(pod)));
                 return missing.collect();
             }
             WorkloadKind::CronJob(_) => return Vec::new(),
@@ -191,7 +198,7 @@ impl KubeState {
             if pod.hash != new && !keeps_old(pod) {
                 missing.push(format!("{} (old)", pod.name));
             } else if !pod.available(min_ready, now) {
-                missing.push(format!("{} ({})", pod.name, describe(pod)));
+                missing.push(format!("{} ({})", pod.name, self.describe(pod)));
             } else {
                 available += 1;
             }

@@ -20,7 +20,10 @@ use crate::plan::{PodMount, WorkloadKind, claim_volume};
 impl ControlPlane {
     /// Creates the pod's sandbox. After a power loss, the pod keeps its host and the files on it.
     pub(super) async fn sandbox(&self, id: PodId) {
-        self.when(|state| state.pod(id).is_none_or(|pod| state.volume_holder(pod).is_none())).await;
+        let can_start = |state: &KubeState, pod: &ClusterPod| {
+            state.missing_object(pod).is_none() && state.volume_holder(pod).is_none()
+        };
+        self.when(|state| state.pod(id).is_none_or(|pod| can_start(state, pod))).await;
         if let Some(pod) = self.lock().pod_mut(id) {
             pod.attached = true;
             pod.probed_since = Instant::now();

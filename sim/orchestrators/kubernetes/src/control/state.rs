@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::PodStatus;
 use super::endpoints::{Endpoint, ProxySchedule};
+use super::install::Installation;
 use super::nodes::{self, ClusterNode};
 use super::owners::WorkloadState;
 use super::pods::{ClusterPod, ContainerState, PodDeletion, PodId, PodPhase};
@@ -26,6 +27,7 @@ pub(super) struct KubeState {
     pub(super) services: Vec<Arc<KubeService>>,
     pub(super) budgets: Vec<DisruptionBudget>,
     pub(super) network_policies: NetworkPolicies,
+    pub(super) installation: Installation,
     /// The start of the run.
     pub(super) started: Instant,
     pub(super) nodes: Vec<ClusterNode>,
@@ -70,6 +72,7 @@ impl KubeState {
             services: plan.services,
             budgets: plan.budgets,
             network_policies: plan.network_policies,
+            installation: Installation::new(plan.install_steps),
             started: Instant::now(),
             nodes: ClusterNode::all(&parameters.nodes, parameters.relist, seed),
             capacity: ResourceRequests {

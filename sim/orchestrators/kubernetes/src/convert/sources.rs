@@ -17,6 +17,15 @@ pub(super) enum ConfigSourceKind {
     Secret,
 }
 
+impl ConfigSourceKind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::ConfigMap => "ConfigMap",
+            Self::Secret => "Secret",
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct ConfigSource<'a> {
     kind: ConfigSourceKind,

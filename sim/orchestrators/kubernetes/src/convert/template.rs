@@ -1,5 +1,6 @@
 //! Converts a workload's pod template.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use squall_container::{ContainerImplementation, images};
@@ -53,6 +54,8 @@ pub(super) struct PodContext<'a> {
     pub(super) security: FieldPath<'a>,
     /// The container being converted, or `None` while converting the pod's volumes.
     pub(super) current: Option<&'a api::Container>,
+    /// See [`PodTemplate::required_objects`].
+    required_objects: RefCell<BTreeSet<(&'static str, String)>>,
 }
 
 impl<'a> PodContext<'a> {
@@ -70,6 +73,7 @@ impl<'a> PodContext<'a> {
             context,
             security: field.key("securityContext"),
             current: None,
+            required_objects: RefCell::default(),
         }
     }
 
@@ -100,7 +104,15 @@ impl<'a> PodContext<'a> {
         optional: bool,
         field: &FieldPath<'_>,
     ) -> Option<&'s sources::ConfigSource<'a>> {
+        if !optional {
+            self.require(kind.name(), name);
+        }
         self.context.sources.find(kind, self.namespace, name, optional, field)
+    }
+
+    /// Records that the pod does not start without an object.
+    pub(super) fn require(&self, kind: &'static str, name: &str) {
+        self.required_objects.borrow_mut().insert((kind, name.to_owned()));
     }
 
     pub(super) fn service_account(&self) -> ServiceAccountName {
@@ -138,6 +150,7 @@ pub(super) fn template<'a>(
     }
     let mut pod = PodContext::new(object, spec, field, context);
     references::check(field, &pod);
+    pod.require("ServiceAccount", &pod.service_account().name);
     let volumes = PodVolumes::new(kind, field, &pod);
     let changed = image.map(|image| changed_by(&spec.containers, image));
     let mut names = BTreeSet::new();
@@ -193,6 +206,7 @@ pub(super) fn template<'a>(
         node: spec.nodeName.as_ref().or(selected).cloned(),
         placement: placement::placement(spec, &object.namespace, field),
         claims: volumes.claims,
+        required_objects: pod.required_objects.take(),
     };
     note_split_volumes(&template, field);
     if spec.shareProcessNamespace {

@@ -238,6 +238,7 @@ impl Reader<'_> {
     }
 
     fn claim(&self, name: &str, field: &FieldPath<'_>) -> Volume {
+        self.pod.require("PersistentVolumeClaim", name);
         let namespace = self.pod.namespace;
         let mut objects = documents::named(self.pod.context.objects, namespace, name);
         let is_shared = objects.find_map(|typed| match typed {

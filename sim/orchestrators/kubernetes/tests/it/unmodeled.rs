@@ -83,8 +83,7 @@ fn only_hooks_that_run_on_install_are_started() {
     for (events, workloads) in [("test", 0), ("pre-delete", 0), ("'pre-upgrade, post-install'", 1)]
     {
         let text = pod(&format!("annotations: {{helm.sh/hook: {events}}}"), "", "");
-        let check = if workloads == 0 { assert_not_reported } else { assert_noted };
-        assert_eq!(check(&text, "helm.sh/hook: Pod/p").workloads.len(), workloads);
+        assert_eq!(assert_not_reported(&text, "helm.sh/hook").workloads.len(), workloads);
     }
 }
 

@@ -96,6 +96,7 @@ pub(crate) fn template(app: &str) -> PodTemplate {
         node: None,
         placement: PodPlacement::default(),
         claims: BTreeMap::new(),
+        required_objects: Default::default(),
     }
 }
 

@@ -1,0 +1,124 @@
+//! Helm hooks, and the order in which `helm install` creates the objects of a release (Helm,
+//! `pkg/action/hooks.go`).
+//!
+//! It runs the `pre-install` hooks, creates the other objects, and runs the `post-install` hooks. As without
+//! `--wait`, it does not wait for the other objects to become ready.
+
+use std::fmt;
+use std::sync::Arc;
+
+use itertools::Itertools;
+use squall_yaml::YamlNode;
+
+use crate::SourceObject;
+
+const EVENTS: &str = "helm.sh/hook";
+const WEIGHT: &str = "helm.sh/hook-weight";
+const DELETE_POLICY: &str = "helm.sh/hook-delete-policy";
+
+/// One step of an installation. It begins when the previous one is complete.
+#[derive(Clone, Debug)]
+pub enum InstallStep {
+    /// Creates objects that are not hooks.
+    Create(Vec<Arc<SourceObject>>),
+    /// Creates a hook. If it is a Job or a Pod, the step is complete when that has succeeded.
+    Hook(HookEvent, Arc<SourceObject>),
+    /// Deletes a hook with the policy `hook-succeeded`.
+    Delete(Arc<SourceObject>),
+}
+
+/// The time at which `helm install` runs a hook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HookEvent {
+    PreInstall,
+    PostInstall,
+}
+
+impl InstallStep {
+    /// Returns the objects that the step creates.
+    pub fn created(&self) -> &[Arc<SourceObject>] {
+        match self {
+            Self::Create(objects) => objects,
+            Self::Hook(_, object) => std::slice::from_ref(object),
+            Self::Delete(_) => &[],
+        }
+    }
+}
+
+impl HookEvent {
+    /// Returns the event of a hook. One that has both runs only once.
+    fn of(object: &YamlNode) -> Option<Self> {
+        let has_event = |event: &Self| lists(object, EVENTS, &event.to_string());
+        [Self::PreInstall, Self::PostInstall].into_iter().find(has_event)
+    }
+}
+
+impl fmt::Display for HookEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::PreInstall => "pre-install",
+            Self::PostInstall => "post-install",
+        })
+    }
+}
+
+/// Returns false for a hook that `helm install` does not run, such as a test.
+pub(crate) fn is_installed(object: &YamlNode) -> bool {
+    annotation(object, EVENTS).is_none() || HookEvent::of(object).is_some()
+}
+
+/// Returns true for a hook that is deleted when all hooks of its event have succeeded.
+pub(crate) fn is_temporary(object: &YamlNode) -> bool {
+    HookEvent::of(object).is_some() && lists(object, DELETE_POLICY, "hook-succeeded")
+}
+
+/// Returns the steps that install each file with hooks as one release. The objects of other files, such as a
+/// database that the chart expects, are in no step: they exist before the first.
+pub(crate) fn install_steps(objects: &[Arc<SourceObject>]) -> Vec<InstallStep> {
+    let hooks = objects.iter().filter(|it| HookEvent::of(&it.node).is_some());
+    let releases = hooks.map(|it| &it.file).sorted().dedup();
+    let releases = releases.sorted_by_key(|file| objects.iter().position(|it| it.file == **file));
+
+    let mut steps = Vec::new();
+    for file in releases {
+        let with_event = |event| {
+            let release = objects.iter().filter(|it| it.file == *file);
+            Vec::from_iter(release.filter(|it| HookEvent::of(&it.node) == event).cloned())
+        };
+        let run = |event| hook_steps(event, with_event(Some(event)));
+        steps.extend(run(HookEvent::PreInstall));
+        steps.push(InstallStep::Create(with_event(None)));
+        steps.extend(run(HookEvent::PostInstall));
+    }
+    steps
+}
+
+/// Orders hooks by weight and then by name. Helm treats an invalid weight as 0.
+fn hook_steps(event: HookEvent, mut hooks: Vec<Arc<SourceObject>>) -> Vec<InstallStep> {
+    hooks.sort_by_cached_key(|hook| {
+        let weight = annotation(&hook.node, WEIGHT).and_then(|it| it.parse::<i64>().ok());
+        // Hooks with the same name are in the order of their kinds, in which Pods and Jobs are late.
+        (weight.unwrap_or(0), hook.name.clone(), hook.runs_to_completion())
+    });
+
+    let created = hooks.iter().map(|hook| InstallStep::Hook(event, hook.clone()));
+    let temporary = hooks.iter().filter(|hook| is_temporary(&hook.node));
+    created.chain(temporary.cloned().map(InstallStep::Delete)).collect()
+}
+
+impl SourceObject {
+    /// Returns true if Helm waits for it, when it is a hook.
+    pub fn runs_to_completion(&self) -> bool {
+        matches!(self.kind, "Job" | "Pod")
+    }
+}
+
+/// Returns true if the annotation `key` is a comma-separated list with `item`.
+fn lists(object: &YamlNode, key: &str, item: &str) -> bool {
+    let mut items = annotation(object, key).unwrap_or_default().split(',');
+    items.any(|it| it.trim().eq_ignore_ascii_case(item))
+}
+
+fn annotation<'a>(object: &'a YamlNode, key: &str) -> Option<&'a str> {
+    object.get("metadata")?.get("annotations")?.get(key)?.text()
+}
