@@ -21,6 +21,7 @@
 //! | `experiment` | builds the phase of one experiment |
 //! | `targets` | the services that experiments target, and their callers |
 //! | `services` | kills, partitions and redeploys |
+//! | `operations` | rollouts, pod deletions and drains on Kubernetes |
 //! | `outages` | dependencies that are down or hang for a long time |
 //! | `datastores` | the faults of services that store writes |
 //! | `write_calls` | finds the calls that a write causes, and chooses their faults |
@@ -34,6 +35,7 @@ mod entry;
 mod examples;
 mod experiment;
 mod negative_control;
+mod operations;
 mod outages;
 mod outside;
 mod probe;

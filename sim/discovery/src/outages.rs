@@ -161,7 +161,7 @@ impl ExperimentPlanner<'_> {
         })
     }
 
-    fn with_few_requests(
+    pub(crate) fn with_few_requests(
         &self,
         name: &str,
         steps: Vec<ScenarioStep>,

@@ -90,7 +90,7 @@ impl ExperimentPlanner<'_> {
     fn experiments(&self) -> Vec<ScenarioPhase> {
         let (datastores, others): (Vec<_>, Vec<_>) =
             self.targets().into_iter().partition(|it| self.is_datastore(it.unit));
-        let (redeploys, redeployed) = self.redeploys();
+        let redeployed = self.redeployed();
 
         let mut all = vec![self.no_faults()];
         all.extend(self.concurrent_writes());
@@ -101,7 +101,7 @@ impl ExperimentPlanner<'_> {
         all.extend(others.iter().flat_map(|target| self.kills(target)));
         all.extend(self.partitions());
         all.extend(self.call_faults());
-        all.extend(redeploys);
+        all.extend(self.redeploy(&redeployed));
         all.extend(self.restarts_without_dependencies());
         if self.is_simulated {
             all.extend(self.disconnects());
@@ -109,6 +109,8 @@ impl ExperimentPlanner<'_> {
             all.extend(self.hangs());
             all.extend(self.outages());
         }
+        // Many systems fail a few requests in these, which must not hide other failures.
+        all.extend(self.planned_operations(&redeployed));
 
         let mut names = BTreeSet::new();
         for phase in &mut all {

@@ -26,8 +26,6 @@ const DOWNTIME: Duration = Duration::from_secs(5);
 /// Duration of a partition. It exceeds common timeouts of up to 5 s.
 const PARTITION: Duration = Duration::from_secs(6);
 
-const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(900);
-
 impl ExperimentPlanner<'_> {
     /// Kills one replica at a time, so that the others can take over.
     pub(crate) fn kills(&self, target: &Target<'_>) -> Vec<ScenarioPhase> {
@@ -81,52 +79,41 @@ impl ExperimentPlanner<'_> {
         phases.collect()
     }
 
-    /// Redeploys the user's own services or, if all images are well known, the first service. Returns
-    /// the experiments and the services.
-    pub(crate) fn redeploys(&self) -> (Vec<ScenarioPhase>, Vec<String>) {
-        let units = self.units();
-        let unit = |name: &String| units.iter().find(|unit| unit.name == *name);
-        let is_target = |name: &String| unit(name).is_some();
-        let is_application =
-            |name: &String| unit(name).is_some_and(|it| software::is_application(self.plan, it));
-        match &self.plan.cluster {
+    /// Returns the user's own services or, if all images are well known, the first service. On Kubernetes, only
+    /// Deployments count.
+    pub(crate) fn redeployed(&self) -> Vec<String> {
+        let mut names = match &self.plan.cluster {
             PlannedSystem::Compose(system) => {
-                let services = system.services.iter();
-                let services =
-                    services.filter(|one| is_target(&one.name) && self.plan.is_server(&one.name));
-                let services =
-                    applications_or_first(services.collect(), |one| is_application(&one.name));
-                let names = Vec::from_iter(services.iter().map(|service| service.name.clone()));
-                let redeploy = (!names.is_empty()).then(|| {
-                    let name = format!("redeploy {}", list_names(names.iter().cloned(), NAMED_MAX));
-                    let recreate = on_hosts(ProcessAction::Recreate, &names, None);
-                    self.interrupting(&name, vec![recreate], Duration::ZERO, &names)
-                });
-                (Vec::from_iter(redeploy), names)
+                let names = system.services.iter().map(|it| it.name.clone());
+                Vec::from_iter(names.filter(|name| self.plan.is_server(name)))
             }
             PlannedSystem::Kubernetes(system, _) => {
-                let workloads = system.workloads.iter().filter(|workload| {
-                    is_target(&workload.name)
-                        && matches!(workload.kind, WorkloadKind::Deployment(_))
-                });
-                let workloads =
-                    applications_or_first(workloads.collect(), |it| is_application(&it.name));
-                let rollouts = workloads.iter().map(|workload| {
-                    let name = &workload.name;
-                    let length = PhaseLength::Rollout {
-                        target: name.clone().into(),
-                        within: ROLLOUT_TIMEOUT,
-                    };
-                    let steps =
-                        vec![on_hosts(ProcessAction::Recreate, slice::from_ref(name), None)];
-                    (
-                        ScenarioPhase { steps, ..experiment(&format!("redeploy {name}"), length) },
-                        name.clone(),
-                    )
-                });
-                rollouts.unzip()
+                let all = system.workloads.iter();
+                let deployments = all.filter(|it| matches!(it.kind, WorkloadKind::Deployment(_)));
+                deployments.map(|it| it.name.clone()).collect()
             }
+        };
+        let units = self.units();
+        let unit = |name: &String| units.iter().find(|unit| unit.name == *name);
+        names.retain(|name| unit(name).is_some());
+
+        let is_application =
+            |name: &String| unit(name).is_some_and(|it| software::is_application(self.plan, it));
+        if names.iter().any(is_application) {
+            names.retain(is_application);
+        } else {
+            names.truncate(1);
         }
+        names
+    }
+
+    /// Recreates the containers of Compose services together.
+    pub(crate) fn redeploy(&self, services: &[String]) -> Option<ScenarioPhase> {
+        (self.is_compose() && !services.is_empty()).then(|| {
+            let name = format!("redeploy {}", list_names(services.iter().cloned(), NAMED_MAX));
+            let recreate = on_hosts(ProcessAction::Recreate, services, None);
+            self.interrupting(&name, vec![recreate], Duration::ZERO, services)
+        })
     }
 
     pub(crate) fn is_compose(&self) -> bool {
@@ -159,13 +146,4 @@ pub(crate) fn partition(one: &[String], other: &[String], duration: Duration) ->
 fn cut(links: Links, duration: Duration) -> ScenarioStep {
     let action = StepAction::on_links(LinkFault::Cut, links);
     ScenarioStep { duration: Some(duration), ..step(Duration::ZERO, action) }
-}
-
-fn applications_or_first<T>(mut all: Vec<T>, is_application: impl Fn(&T) -> bool) -> Vec<T> {
-    if all.iter().any(&is_application) {
-        all.retain(is_application);
-    } else {
-        all.truncate(1);
-    }
-    all
 }

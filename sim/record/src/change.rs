@@ -66,7 +66,20 @@ impl Pod {
 /// The last state of every pod that has existed. A `host` may be a pod, its hostname, or one of
 /// its containers.
 #[derive(Debug)]
-pub struct Pods<'a>(BTreeMap<&'a str, &'a Pod>);
+pub struct Pods<'a> {
+    by_name: BTreeMap<&'a str, &'a Pod>,
+    changes: &'a [StateChange],
+}
+
+/// The deletion of a pod that was ready.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PodRemoval<'a> {
+    pub at_us: u64,
+    /// Its last state before the deletion.
+    pub pod: &'a Pod,
+    /// Whether another pod of its workload was ready at that time.
+    pub has_ready_replica: bool,
+}
 
 impl<'a> Pods<'a> {
     pub fn new(changes: &'a [StateChange]) -> Self {
@@ -74,16 +87,16 @@ impl<'a> Pods<'a> {
             State::Pod(pod) => Some([(pod.name.as_str(), pod), (pod.host().as_str(), pod)]),
             _ => None,
         });
-        Self(pods.flatten().collect())
+        Self { by_name: pods.flatten().collect(), changes }
     }
 
     pub fn get(&self, host: &str) -> Option<&'a Pod> {
-        self.0.get(host).or_else(|| self.0.get(pod_name(host))).copied()
+        self.by_name.get(host).or_else(|| self.by_name.get(pod_name(host))).copied()
     }
 
     /// Returns the pods with this hostname. A pod can occur twice.
     pub fn with_hostname(&self, hostname: &str) -> impl Iterator<Item = &'a Pod> {
-        self.0.values().copied().filter(move |pod| pod.host().as_str() == hostname)
+        self.by_name.values().copied().filter(move |pod| pod.host().as_str() == hostname)
     }
 
     /// Returns the workload of a host, or the name itself if it is not that of a pod.
@@ -92,6 +105,32 @@ impl<'a> Pods<'a> {
         'a: 'n,
     {
         self.get(host).map_or(host, |pod| pod.workload.as_str())
+    }
+
+    /// Returns the deletions of ready pods, in time order.
+    pub fn removals(&self) -> Vec<PodRemoval<'a>> {
+        let mut ready = BTreeMap::new();
+        let mut removals = Vec::new();
+        for StateChange { at_us, state } in self.changes {
+            let deleted = match state {
+                State::Pod(pod) if pod.is_terminating() => &pod.name,
+                State::PodGone { name } => name,
+                State::Pod(pod) if pod.ready => {
+                    ready.insert(&pod.name, pod);
+                    continue;
+                }
+                State::Pod(pod) => {
+                    ready.remove(&pod.name);
+                    continue;
+                }
+                State::Endpoints { .. } => continue,
+            };
+            removals.extend(ready.remove(deleted).map(|pod| {
+                let has_ready_replica = ready.values().any(|it| it.workload == pod.workload);
+                PodRemoval { at_us: *at_us, pod, has_ready_replica }
+            }));
+        }
+        removals
     }
 
     /// Returns true if `names` contains the host, or its pod, workload or node.

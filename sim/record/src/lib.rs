@@ -95,7 +95,7 @@ pub use accepted::AcceptedFailure;
 pub use activity::{ActivityExcerpt, ActivityTrigger, TargetActivity};
 pub use anomaly::{Anomaly, AnomalyKind};
 pub use branch::Branch;
-pub use change::{Pod, Pods, State, StateChange};
+pub use change::{Pod, PodRemoval, Pods, State, StateChange};
 pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};

@@ -47,7 +47,7 @@ pub(crate) fn check_phase(
     let mut checked = metrics(phase, from, to, records);
     checked.longest_outage_ms = outage.map(|outage| outage.duration_us as f64 / 1e3);
 
-    let data = PhaseData { metrics: &checked, records, indices, pods, from, outage };
+    let data = PhaseData { metrics: &checked, records, indices, pods, from, to, outage };
     let expectations = phase.expect.iter().map(|one| data.check(one));
     checked.expectations = expectations.collect();
     checked
@@ -115,6 +115,7 @@ struct PhaseData<'a> {
     indices: &'a [usize],
     pods: &'a Pods<'a>,
     from: Duration,
+    to: Duration,
     outage: Option<Outage<'a>>,
 }
 
@@ -228,6 +229,41 @@ impl PhaseData<'_> {
                 let count = shown.then_some(metrics.failed as f64);
                 compared(expected, metrics.failed.to_string(), count)
             }
+            ExpectedQuantity::ZeroDowntime(workloads) => self.zero_downtime(&texts(workloads)),
+        }
+    }
+
+    fn zero_downtime(&self, workloads: &[&str]) -> CheckResult {
+        let period_us = micros(self.from)..=micros(self.to);
+        let mut removals =
+            self.pods.removals().into_iter().filter(|it| period_us.contains(&it.at_us));
+        let unreplicated = removals.find(|it| {
+            // The workload has its namespace if its name is ambiguous.
+            let workload = it.pod.workload.as_str();
+            let name = workload.rsplit('/').next().unwrap_or(workload);
+            !it.has_ready_replica || !(workloads.contains(&workload) || workloads.contains(&name))
+        });
+
+        let mut failures = BTreeMap::new();
+        for request in self.records.iter().filter(|it| it.has_failed()) {
+            *failures.entry(request.outcome.to_string()).or_default() += 1;
+        }
+        let actual = match failures.values().sum::<u64>() {
+            0 => "none".to_owned(),
+            failed => {
+                format!("{failed} of {} requests ({})", self.records.len(), counted(&failures))
+            }
+        };
+
+        match unreplicated {
+            Some(it) => {
+                (format!("any, because no replica replaces {}", it.pod.name), actual, Some(true))
+            }
+            None => (
+                "none".to_owned(),
+                actual,
+                (!self.records.is_empty()).then_some(failures.is_empty()),
+            ),
         }
     }
 
@@ -584,6 +620,28 @@ pub(crate) mod tests {
                 "request 1 at 0.300 s: 502 after 64.000 s, backend b does not match `>= 1 with status 200 and latency < 1s` (number 2)",
             )
         );
+    }
+
+    #[test]
+    fn zero_downtime_applies_only_if_every_removed_pod_has_a_ready_replica() {
+        let records = [request(0, 10, HttpResult::Status(502), "a")];
+        for (removed, passed) in [
+            (&["web-1"][..], false),
+            (&["web-1", "web-2"], true),
+            (&["web-1", "db-1"], true),
+            (&["web-1", "web-3"], false),
+        ] {
+            let ready = [("web-1", "web"), ("web-2", "web"), ("db-1", "db"), ("db-2", "db")];
+            let mut changes =
+                Vec::from_iter(ready.map(|(name, workload)| pod(name, None, workload)));
+            changes.extend(removed.iter().map(|name| record::StateChange {
+                at_us: 1,
+                state: record::State::PodGone { name: (*name).into() },
+            }));
+
+            let checked = check("zero_downtime: web", &records, &Pods::new(&changes));
+            assert_eq!(checked.expectations[0].passed, Some(passed), "{removed:?}");
+        }
     }
 
     #[test]

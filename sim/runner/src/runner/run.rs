@@ -22,7 +22,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
-use squall_record::{Event, Expectation, Experiment, Invariant, micros};
+use squall_record::{Event, Expectation, Experiment, Invariant, Pod, micros};
 use squall_scenario::file::{PhaseLength, PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
@@ -47,6 +47,8 @@ const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The time in which a real cluster begins the rollout that a step of an experiment has requested.
 const ROLLOUT_DELAY: Duration = Duration::from_secs(1);
+
+const TERMINATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The bounds of a phase, relative to the start of the scenario. Its end may be in the future.
 pub(super) struct PhaseBounds {
@@ -472,6 +474,13 @@ async fn wait_for_part_end(
                 actual,
                 passed: Some(passed),
             };
+
+            // Requests can fail until the old pods are gone.
+            let is_experiment = runner.scenario.phases[part.phases.start].is_experiment;
+            let is_terminating = || runner.journal.pods().iter().any(Pod::is_terminating);
+            while is_experiment && passed && start.elapsed() < *within && is_terminating() {
+                sleep(TERMINATION_POLL_INTERVAL).await;
+            }
             (Some(rollout), runner.stop_clients(clients).await)
         }
     }

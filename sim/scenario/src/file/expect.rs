@@ -51,6 +51,9 @@ pub enum ExpectedQuantity {
     Requests(Comparison),
     /// Number of requests that did not get a status from 200 to 399.
     Failed(Comparison),
+    /// No request fails, if every ready pod that the phase removes belongs to one of these workloads
+    /// and has a ready replica.
+    ZeroDowntime(Vec<Located<String>>),
     /// Number of distinct backends or databases that served successful responses.
     Distinct(ServingLayer, Comparison),
     /// A pattern that the requests must match, in send order.
@@ -65,6 +68,7 @@ impl ExpectedQuantity {
             Self::Share(layer, name, _) => format!("{} {}", layer.label(), name.value),
             Self::Only(layer, _) => format!("{}s", layer.label()),
             Self::Latency(percentile, _) => format!("latency {percentile}"),
+            Self::ZeroDowntime(_) => "downtime".to_owned(),
             _ => self.key().replace('_', " "),
         }
     }
@@ -182,6 +186,9 @@ keys! {
     requests: CountIs, |is| vec![(0, ExpectedQuantity::Requests(is.0))];
     /// Number of requests that do not count as a `success`: `0`, `< 5`.
     failed: CountIs, |is| vec![(0, ExpectedQuantity::Failed(is.0))];
+    /// Kubernetes workloads whose pods can replace each other. No request may fail, unless the phase
+    /// deletes a ready pod of another workload, or the last ready pod of one of these.
+    zero_downtime: RawNames, |names| vec![(0, ExpectedQuantity::ZeroDowntime(names.0))];
 }
 
 impl<'de> Deserialize<'de> for RawExpect {
@@ -236,6 +243,7 @@ impl ExpectedQuantity {
             Self::Latency(..) => "latency",
             Self::Requests(_) => "requests",
             Self::Failed(_) => "failed",
+            Self::ZeroDowntime(_) => "zero_downtime",
         }
     }
 
@@ -246,7 +254,7 @@ impl ExpectedQuantity {
         match self {
             Self::OnlyStatus(only) => tree(only),
             Self::Values(values) => tree(values),
-            Self::Only(_, names) => tree(&NonEmptyList(names.clone())),
+            Self::Only(_, names) | Self::ZeroDowntime(names) => tree(&NonEmptyList(names.clone())),
             Self::Sequence(runs) => tree(runs),
             Self::StatusShare(name, is) => entry(name, is),
             Self::Share(_, name, is) => entry(name, is),

@@ -13,7 +13,9 @@ use squall_record::property::TEST_PREFIX;
 use squall_record::{FailedCheck, Implementation, Signature};
 
 use crate::file::explore::ExploreFault;
-use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
+use crate::file::{
+    ExecStep, ExpectedQuantity, Fault, KubectlCommand, KubectlVerb, PropertyCondition,
+};
 use crate::file::{
     ExploreBudget, GeneratedWorkload, HttpUrl, Links, Located, PhaseLength, Scenario,
     ScenarioClient, ScenarioRole, ScenarioStep, StepAction, requested_step,
@@ -99,7 +101,13 @@ pub(super) fn check(
             lookup.command(&exec.target, &exec.command);
         }
         if let PhaseLength::Rollout { target, .. } = &phase.length {
-            lookup.rollout(target);
+            lookup.kubernetes_workload(target, "`wait: {rollout: …}`", "write `for: 20s`");
+        }
+        for expectation in &phase.expect {
+            let ExpectedQuantity::ZeroDowntime(workloads) = &expectation.quantity else { continue };
+            for name in workloads {
+                lookup.kubernetes_workload(name, "`zero_downtime`", "write `success: 100%`");
+            }
         }
         for step in &phase.steps {
             lookup.step(step);
@@ -332,10 +340,11 @@ impl TargetLookup<'_> {
         }
     }
 
-    fn rollout(&mut self, target: &Located<String>) {
+    /// Checks the value of a `key` that only Kubernetes supports. `help` is for a Compose system.
+    fn kubernetes_workload(&mut self, target: &Located<String>, key: &str, help: &str) {
         if self.outline.nodes.is_empty() {
-            let message = "`wait: {rollout: …}` is not available in a Compose system";
-            self.problems.add_with_help(target.line, message, "write `for: 20s`");
+            let message = format!("{key} is not available in a Compose system");
+            self.problems.add_with_help(target.line, message, help);
         } else {
             self.unit(target);
         }

@@ -552,6 +552,7 @@ fn expectations() -> impl Strategy<Value = Vec<PhaseExpectation>> {
         one(time().prop_map(ExpectedQuantity::LongestOutage).boxed()),
         one(count().prop_map(ExpectedQuantity::Requests).boxed()),
         one(count().prop_map(ExpectedQuantity::Failed).boxed()),
+        one(text().prop_map(|name| ExpectedQuantity::ZeroDowntime(vec![name.into()])).boxed()),
         prop_oneof![
             vec(100..600_u16, 1..3).prop_map(|all| vec![ExpectedQuantity::OnlyStatus(all)]),
             vec(-9..9_i64, 1..3).prop_map(|all| vec![ExpectedQuantity::Values(all)]),
