@@ -6,7 +6,7 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 use squall_fault::link::PacketLoss;
-use squall_fault::{Fault, HostFault, LinkDelay, LinkFault, SeededRandom};
+use squall_fault::{Fault, HostFault, KubectlVerb, LinkDelay, LinkFault, SeededRandom};
 use squall_scenario::file::explore::{CommandFault, ExploreFault};
 use squall_scenario::file::{ExecStep, Links, ProcessAction, ScenarioStep, StepAction};
 
@@ -152,7 +152,11 @@ impl<'a> FaultBuilder<'a> {
                 let targets = self.select(&self.group.killable, CRASH_SIZES)?;
                 self.add_process(ProcessAction::Stop, targets);
             }
+            ExploreFault::PowerOff if self.space.layout.shares_nodes => {
+                self.on_node(Fault::PowerOff)?
+            }
             ExploreFault::PowerOff => self.power_off()?,
+            ExploreFault::Drain => self.on_node(KubectlVerb::Drain.into())?,
             ExploreFault::RollingRestart => self.rolling_restart()?,
             ExploreFault::CrashLoop => self.crash_loop()?,
             ExploreFault::DiskError | ExploreFault::DiskFull => self.failing_disk(kind)?,

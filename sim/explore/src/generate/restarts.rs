@@ -64,6 +64,14 @@ impl FaultBuilder<'_> {
         Some(())
     }
 
+    /// Applies a fault to the node of one pod. Any other pod may be on that node too.
+    pub(super) fn on_node(&mut self, fault: Fault) -> Option<()> {
+        let target = self.select_one(&self.group.killable)?;
+        let affected = Targets::new(&Vec::from_iter(self.space.layout.containers().cloned()));
+        self.add(StepAction::on_hosts(fault, target.names), Aspect::Process, affected);
+        Some(())
+    }
+
     /// In some seeds, blocks the targets' writes until a crash, and advances `at` to it. A crash at a
     /// random time would rarely occur between a response and the write that makes it durable.
     pub(super) fn stall_before_crash(&mut self, targets: &Targets) {

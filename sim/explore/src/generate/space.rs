@@ -94,16 +94,12 @@ impl<'a> FaultSpace<'a> {
             density.max_concurrent = failover::CONCURRENCY;
         }
         let limits = Limits::new(budget, density.max_concurrent, layout);
-        Some(Self {
-            budget,
-            kinds: budget.kinds(),
-            density,
-            layout,
-            window,
-            limits,
-            groups,
-            leader,
-        })
+        // An impossible kind would still consume random numbers, and change the schedules of Compose systems.
+        let mut kinds = budget.kinds();
+        kinds.retain(|kind| {
+            *kind != ExploreFault::Drain || node_fault_obstacle(budget, layout).is_none()
+        });
+        Some(Self { budget, kinds, density, layout, window, limits, groups, leader })
     }
 
     /// Returns the indices of the groups on which a fault of this kind is possible.
@@ -183,8 +179,9 @@ impl<'a> FaultSpace<'a> {
         let is_kubernetes = self.layout.shares_nodes;
         match kind {
             ExploreFault::PowerOff if is_kubernetes => {
-                Some("pods share nodes, so they cannot lose power individually")
+                node_fault_obstacle(self.budget, self.layout)
             }
+            ExploreFault::Drain => node_fault_obstacle(self.budget, self.layout),
             _ if kind.damages_files() && is_kubernetes => {
                 Some("the kubelet restarts a killed container before its files can be changed")
             }
@@ -249,6 +246,22 @@ impl<'a> TargetGroup<'a> {
     /// Returns the group's relative probability of being selected for a fault.
     pub(super) fn weight(&self) -> u64 {
         self.role.map_or(self.eligible.len(), |role| role.among.len()).max(1) as u64
+    }
+}
+
+/// Returns why no fault can target a node. Its pods are known only at run time, so it may affect any of them.
+fn node_fault_obstacle(budget: &ExploreBudget, layout: &SystemLayout) -> Option<&'static str> {
+    if !layout.shares_nodes {
+        Some("only Kubernetes has nodes")
+    } else if !(budget.services.is_empty()
+        && budget.target_sets.is_empty()
+        && budget.min_healthy.0.is_empty())
+    {
+        Some("pods share nodes, so it cannot respect `services`, `target_sets` or `min_healthy`")
+    } else if !(layout.workload_hosts.is_empty() && layout.untargeted.is_empty()) {
+        Some("pods share nodes, so it could end the workload")
+    } else {
+        None
     }
 }
 

@@ -10,6 +10,10 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use squall_explore::generate::{generate, generate_branch};
 use squall_explore::layout::{ClientLayout, RoleLayout, SystemLayout};
+use squall_fault::KubectlVerb;
+use squall_fault::KubectlVerb;
+use squall_fault::KubectlVerb;
+use squall_fault::KubectlVerb;
 use squall_host::pattern;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
 use squall_scenario::file::write::write;
@@ -239,17 +243,20 @@ fn generated_faults_target_a_job_only_if_named_explicitly() {
 }
 
 #[test]
-fn power_off_is_not_generated_for_shared_hosts() {
-    let scenario = read(PHASES);
-    let has_no_power_loss = |shares_nodes| {
+fn faults_of_nodes_are_generated_only_if_they_may_affect_any_pod() {
+    let generates = |budget: &str, shares_nodes, fault: Fault| {
+        let scenario = read(&format!("phases: [{{phase: a, for: 60s, explore: {{{budget}}}}}]"));
         let layout = SystemLayout { shares_nodes, ..layout() };
-        (0..50).all(|seed| {
-            let generated = generate(&scenario, &layout, seed);
-            !generated.steps().any(|step| step.action.fault() == Some(&Fault::PowerOff))
+        (0..100).any(|seed| {
+            generate(&scenario, &layout, seed).steps().any(|it| it.action.fault() == Some(&fault))
         })
     };
-    assert!(has_no_power_loss(true));
-    assert!(!has_no_power_loss(false));
+
+    for fault in [Fault::PowerOff, KubectlVerb::Drain.into()] {
+        assert!(generates("", true, fault.clone()), "{fault}");
+        assert!(!generates("min_healthy: {db*: 1}", true, fault.clone()), "{fault}");
+        assert_eq!(generates("", false, fault.clone()), fault == Fault::PowerOff);
+    }
 }
 
 #[test]

@@ -199,8 +199,10 @@ pub enum ExploreFault {
     Stop,
     /// Freezes the target's process.
     Pause,
-    /// Cuts power to the target's host.
+    /// Cuts power to the target's host, which on Kubernetes is its node.
     PowerOff,
+    /// Evicts all pods from the target's Kubernetes node.
+    Drain,
     /// Drops all packets to and from the target.
     Isolate,
     /// Partitions replicas from each other, or from a peer service. Clients reach both sides.
@@ -243,7 +245,7 @@ pub enum ExploreFault {
 }
 
 /// Every built-in fault kind, with its name, its class and its default parameter range.
-pub const KINDS: [(&str, ModelClass, ExploreFault); 23] = {
+pub const KINDS: [(&str, ModelClass, ExploreFault); 24] = {
     use ExploreFault as Kind;
     use ModelClass::{
         ClockSkew, Corruption, Crash, Delay, DiskErrors, Network, PowerLoss, Trigger,
@@ -256,6 +258,7 @@ pub const KINDS: [(&str, ModelClass, ExploreFault); 23] = {
         ("stop", Crash, Kind::Stop),
         ("rolling_restart", Crash, Kind::RollingRestart),
         ("crash_loop", Crash, Kind::CrashLoop),
+        ("drain", Crash, Kind::Drain),
         ("partition", Network, Kind::Partition),
         ("isolate", Network, Kind::Isolate),
         ("one_way", Network, Kind::OneWay),
