@@ -46,7 +46,7 @@ fn unknown_workload_and_node_names_are_rejected() {
         [
             "no workload `bakend` exists in the system under test",
             "`bakend` is not a node, workload, pod or role",
-            "unknown node `agent-9` in the cluster",
+            "`agent-9` is not a node, workload, pod or role",
             "no workload `bakend` exists in the system under test",
             "no workload `nginx-1` exists in the system under test",
             "no workload `web` exists in the system under test",

@@ -8,7 +8,7 @@ use squall_host::Diagnostics;
 use squall_record::Implementation;
 use squall_scenario::file::client::{FlowRequest, StatusRange};
 use squall_scenario::file::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
-use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
+use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::{Discovery, SelectedRequest};
 
@@ -69,9 +69,6 @@ fn load(
     request.expect.status.extend(selected.is_redirect.then_some(StatusRange(200, 399)));
     let pace = RequestPace::Open { period: if index == 0 { FIRST_PERIOD } else { PERIOD } };
     let mut client = ScenarioClient::new(name.into(), request, pace);
-    // Planned operations raise the rate above the one at which discovery found no rate limit.
-    let is_kubernetes = matches!(plan.cluster, PlannedSystem::Kubernetes(..));
-    client.ignore_status.extend(is_kubernetes.then_some(StatusRange(429, 429)));
     // The stub reports its own id and its database in each response.
     let reached = plan.outline.containers.iter().filter(|container| {
         let service = container.name.split('/').next().unwrap_or_default();

@@ -33,6 +33,8 @@ pub(crate) struct ExperimentPlanner<'a> {
     pub(crate) plan: &'a ScenarioPlan,
     pub(crate) found: &'a Discovery,
     pub(crate) clients: &'a [ScenarioClient],
+    /// The services that had a leader in the discovery run.
+    pub(crate) clusters: Vec<String>,
     pub(crate) is_simulated: bool,
 }
 

@@ -8,7 +8,7 @@ use squall_kubernetes::plan::{WorkloadKind, WorkloadPlan};
 use squall_scenario::PlannedSystem;
 use squall_scenario::file::{
     ExpectedQuantity, KubectlVerb, LoadChange, PhaseExpectation, PhaseLength, RequestPace,
-    ScenarioPhase, StepAction,
+    ScenarioClient, ScenarioPhase, StepAction,
 };
 
 use crate::experiment::{ExperimentPlanner, SECOND, experiment, located, on_hosts, round_up, step};
@@ -19,11 +19,14 @@ const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(900);
 /// The shortest time between requests while pods are replaced. A deleted pod receives connections for about 100 ms.
 const PERIOD_MIN: Duration = Duration::from_millis(25);
 
-/// The longest time at that rate, which limits the cost of a rollout that does not end.
-const ROLLOUT_LOAD: Duration = Duration::from_secs(120);
+/// The longest time at that rate, which limits the cost of an operation that does not end.
+const HIGH_LOAD_MAX: Duration = Duration::from_secs(120);
 
 /// The time in which a drain, apart from the startup of a pod, evicts it and schedules its replacement.
 const EVICTION: Duration = Duration::from_secs(10);
+
+/// The longest grace period for which a drain's experiment waits. Most pods exit earlier.
+const GRACE_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of drains. Each needs its own start of the system.
 const DRAINS_MAX: usize = 3;
@@ -39,7 +42,10 @@ impl ExperimentPlanner<'_> {
             units.filter_map(|unit| system.workloads.iter().find(|it| it.name == unit.name));
         let workloads = Vec::from_iter(workloads.map(|it| &**it));
 
+        let nodes = settings.parameters.nodes.len() as u32;
         let rolled = workloads.iter().filter(|it| match &it.kind {
+            // The user's cluster may have more nodes.
+            _ if it.needs_spare_node() && it.replicas >= nodes => false,
             WorkloadKind::Deployment(_) => it.replicas > 1 || redeployed.contains(&it.name),
             // The rollout of one pod is the replacement that a datastore already has.
             WorkloadKind::StatefulSet(set) => {
@@ -54,9 +60,9 @@ impl ExperimentPlanner<'_> {
         let sets = workloads.iter().filter(|it| matches!(it.kind, WorkloadKind::StatefulSet(_)));
         all.extend(sets.filter(|it| it.replicas > 1).map(|it| self.deletion(it)));
 
-        // On a real cluster, a drain would also evict the pods of other applications.
-        let nodes = settings.parameters.nodes.len() as u32;
-        if self.is_simulated && nodes > 1 {
+        // On a real cluster, a drain would also evict the pods of other applications. `kubectl drain` refuses to
+        // evict a standalone pod, because nothing replaces it.
+        if self.is_simulated && nodes > 1 && !system.has_standalone_pod() {
             let drained = self.drained(system, &workloads).into_iter();
             all.extend(drained.filter_map(|it| self.drain(it, &workloads, nodes)));
         }
@@ -66,11 +72,7 @@ impl ExperimentPlanner<'_> {
     fn rollout(&self, workload: &WorkloadPlan) -> ScenarioPhase {
         let restart = on_hosts(KubectlVerb::RolloutRestart, slice::from_ref(&workload.name), None);
         let phase = experiment(&format!("redeploy {}", workload.name), until_rolled_out(workload));
-        self.expect_zero_downtime(
-            ScenarioPhase { steps: vec![restart], ..phase },
-            &[workload],
-            ROLLOUT_LOAD,
-        )
+        self.expect_zero_downtime(ScenarioPhase { steps: vec![restart], ..phase }, &[workload])
     }
 
     /// Deletes all pods at once, so that they must form a cluster again from their volumes.
@@ -110,29 +112,23 @@ impl ExperimentPlanner<'_> {
         nodes: u32,
     ) -> Option<ScenarioPhase> {
         let startup = |it: &WorkloadPlan| EVICTION + self.startup(slice::from_ref(&it.name));
-        let evictions = workloads
-            .iter()
-            .map(|it| it.template.grace.max(startup(it)) * it.replicas.div_ceil(nodes));
+        let evictions = workloads.iter().map(|it| {
+            it.template.grace.min(GRACE_MAX).max(startup(it)) * it.replicas.div_ceil(nodes)
+        });
         let length = round_up(evictions.max()?, SECOND) + 2 * SECOND;
 
         let pod = self.plan.outline.unit(&target.name)?.pods.first()?;
         let label = if target.replicas == 1 { &target.name } else { pod };
         let phase = experiment(&format!("drain the node of {label}"), PhaseLength::For(length));
         let steps = vec![on_hosts(KubectlVerb::Drain, slice::from_ref(pod), None)];
-        Some(self.expect_zero_downtime(
-            ScenarioPhase { steps, ..phase },
-            workloads,
-            startup(target),
-        ))
+        Some(self.expect_zero_downtime(ScenarioPhase { steps, ..phase }, workloads))
     }
 
-    /// Adds the expectation for those of `workloads` that are replicated, and sends more requests to them
-    /// for `duration`.
+    /// Adds the expectation for those of `workloads` that are replicated, and sends more requests to them.
     fn expect_zero_downtime(
         &self,
         mut phase: ScenarioPhase,
         workloads: &[&WorkloadPlan],
-        duration: Duration,
     ) -> ScenarioPhase {
         let replicated = workloads.iter().filter(|it| self.is_replicated(it));
         let names = Vec::from_iter(replicated.map(|it| it.name.clone()));
@@ -142,20 +138,24 @@ impl ExperimentPlanner<'_> {
         let quantity = ExpectedQuantity::ZeroDowntime(located(&names));
         phase.expect.push(PhaseExpectation { line: 0, quantity });
 
-        // One request at a time does not overload a server with a single thread.
-        let period = round_up(self.found.latency * 3 / 2, PERIOD_MIN).max(PERIOD_MIN);
-        let mut normal = Vec::new();
-        for (request, client) in self.found.requests.iter().zip(self.clients) {
-            let is_slower =
-                matches!(client.pace, RequestPace::Open { period: own } if own > period);
-            if is_slower && request.services.iter().any(|it| names.contains(it)) {
-                let client = &client.name.value;
-                phase.load.push((client.clone(), LoadChange::Pace(RequestPace::Open { period })));
-                normal.push((client.clone(), LoadChange::On));
+        let clients = self.found.requests.iter().zip(self.clients);
+        let clients =
+            clients.filter(|(request, _)| request.services.iter().any(|it| names.contains(it)));
+        // Together they send one request at a time, which does not overload a server with a single thread.
+        let period = round_up(self.found.latency * 3 / 2, PERIOD_MIN).max(PERIOD_MIN)
+            * clients.clone().count() as u32;
+        for (_, ScenarioClient { name, pace, .. }) in clients {
+            if matches!(pace, RequestPace::Open { period: own } if *own > period) {
+                phase
+                    .load
+                    .push((name.value.clone(), LoadChange::Pace(RequestPace::Open { period })));
             }
         }
-        if !normal.is_empty() {
-            phase.steps.push(step(duration, StepAction::Load(normal)));
+
+        let normal =
+            Vec::from_iter(phase.load.iter().map(|(client, _)| (client.clone(), LoadChange::On)));
+        if !normal.is_empty() && phase.length.fixed().is_none_or(|length| length > HIGH_LOAD_MAX) {
+            phase.steps.push(step(HIGH_LOAD_MAX, StepAction::Load(normal)));
         }
         phase
     }
@@ -164,20 +164,13 @@ impl ExperimentPlanner<'_> {
     /// different roles, and a failover may fail requests.
     fn is_replicated(&self, workload: &WorkloadPlan) -> bool {
         let name = &workload.name;
-        let has_roles = match workload.kind {
-            WorkloadKind::Deployment(_) => false,
-            WorkloadKind::StatefulSet(_) => {
-                software::datastores(self.plan).contains(name)
-                    || self.found.datastores.contains_key(name)
-                    || self
-                        .found
-                        .replicas
-                        .iter()
-                        .any(|it| it.has_leader && it.services.contains(name))
-            }
-            _ => return false,
-        };
-        workload.replicas > 1 && !has_roles
+        let stores_data = matches!(workload.kind, WorkloadKind::StatefulSet(_))
+            && (software::datastores(self.plan).contains(name)
+                || self.found.datastores.contains_key(name));
+        workload.kind.is_scalable()
+            && workload.replicas > 1
+            && !stores_data
+            && !self.clusters.contains(name)
     }
 }
 

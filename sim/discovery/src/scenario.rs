@@ -34,7 +34,9 @@ impl Discovery {
         found.replicas.retain(|it| is_simulated || !it.has_leader);
         let found = &found;
         let (clients, invariants) = clients::all(plan, found)?;
-        let planner = ExperimentPlanner { plan, found, clients: &clients, is_simulated };
+        let clusters = self.replicas.iter().filter(|it| it.has_leader);
+        let clusters = clusters.flat_map(|it| it.services.clone()).collect();
+        let planner = ExperimentPlanner { plan, found, clients: &clients, clusters, is_simulated };
         // Other seeds and platforms may be slower.
         let warm_up = found.startups.values().fold(found.warm_up * 3 / 2, |max, it| max.max(*it));
         let warm_up_min = if is_simulated { WARM_UP_MIN } else { REAL_WARM_UP_MIN };

@@ -26,6 +26,8 @@ pub struct SystemLayout {
     pub clients: Vec<ClientLayout>,
     /// Whether containers share hosts, in which case a single container cannot be powered off.
     pub shares_nodes: bool,
+    /// Whether the system has a pod that no controller replaces.
+    pub has_standalone_pod: bool,
     /// Whether the system has guests, whose threads can be preempted.
     pub has_threads: bool,
     /// The services that generated faults target only if `explore.services` matches them: those
@@ -126,6 +128,7 @@ impl SystemLayout {
                 .flat_map(|service| service.pods.iter().cloned())
                 .collect(),
             shares_nodes: !plan.outline.nodes.is_empty(),
+            has_standalone_pod: matches!(&plan.cluster, PlannedSystem::Kubernetes(system, _) if system.has_standalone_pod()),
             has_threads: plan.outline.containers.iter().any(is_real),
             ..Self::default()
         };

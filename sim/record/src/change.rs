@@ -77,6 +77,8 @@ pub struct PodRemoval<'a> {
     pub at_us: u64,
     /// Its last state before the deletion.
     pub pod: &'a Pod,
+    /// False if it had no grace period.
+    pub is_graceful: bool,
     /// Whether another pod of its workload was ready at that time.
     pub has_ready_replica: bool,
 }
@@ -127,7 +129,12 @@ impl<'a> Pods<'a> {
             };
             removals.extend(ready.remove(deleted).map(|pod| {
                 let has_ready_replica = ready.values().any(|it| it.workload == pod.workload);
-                PodRemoval { at_us: *at_us, pod, has_ready_replica }
+                PodRemoval {
+                    at_us: *at_us,
+                    pod,
+                    is_graceful: matches!(state, State::Pod(_)),
+                    has_ready_replica,
+                }
             }));
         }
         removals

@@ -5,14 +5,14 @@ use std::ops::Range;
 
 use squall_record::untrusted::one_line;
 use squall_record::{
-    ContactKind, Failure, HttpResult, Invariant, Name, PodRemoval, Pods, PropertyKind,
-    RequestRecord, RunRecord, Signature, Summary, THE_SYSTEM_STARTS, ValueCause, ValueTrace,
+    ContactKind, Failure, HttpResult, Invariant, Name, Pods, PropertyKind, RequestRecord,
+    RunRecord, Signature, Summary, THE_SYSTEM_STARTS, ValueCause, ValueTrace,
 };
 
 use crate::changes::Changes;
 use crate::evidence::{self, LINE_CHARS_MAX};
 use crate::time::{clock, column};
-use crate::{checks, dump, reasons, values};
+use crate::{checks, dump, reasons, termination, values};
 
 /// The length of an indented line that fits in 120 columns.
 pub(crate) const LINE_CHARS: usize = 117;
@@ -21,12 +21,6 @@ const TITLE_CHARS_MAX: usize = 2 * LINE_CHARS;
 
 /// The number of lines of output, of operations or of a stack that every size allows.
 const DETAILS_MIN: usize = 5;
-
-/// The time in which Services stop routing to a deleted pod. kube-proxy updates its rules once per second.
-const ENDPOINT_DELAY_US: u64 = 2_000_000;
-
-const PRE_STOP_HELP: &str = "Services still route to a pod just after its deletion; to delay SIGTERM, give each of \
-    its containers `lifecycle: {preStop: {sleep: {seconds: 5}}}`";
 
 /// The size of an explanation.
 #[derive(Clone, Copy, PartialEq)]
@@ -99,6 +93,10 @@ impl<'a> Explanation<'a> {
                 explanation.add_value(value)
             }
             (None, Some(request)) if check.is_none_or(|it| it.anomalies.is_empty()) => {
+                if let Some(event) = termination::late_requests(record, &requests) {
+                    explanation.events.push(event);
+                    explanation.help.get_or_insert(termination::HELP);
+                }
                 explanation.add_request(record, request)
             }
             _ => {
@@ -170,10 +168,6 @@ impl<'a> Explanation<'a> {
             _ => String::new(),
         };
         self.events.push((last.ended_us(), format!("a request{server} failed{series}")));
-        if let Some(late) = late_request(record, failed) {
-            self.events.push(late);
-            self.help = self.help.or(Some(PRE_STOP_HELP));
-        }
         (success_us.unwrap_or(0)..last.ended_us(), last.ended_us())
     }
 
@@ -208,31 +202,6 @@ impl<'a> Explanation<'a> {
 pub(crate) fn timeline(mut events: Vec<(u64, String)>) -> Vec<String> {
     events.sort_by_key(|(at_us, _)| *at_us);
     events.iter().map(|(at_us, text)| format!("{}  {text}", column(*at_us))).collect()
-}
-
-/// Describes the last request to a pod, if `failed` was in flight between the pod's deletion and that request, and
-/// all of this happened before Services could react.
-fn late_request(record: &RunRecord, failed: &RequestRecord) -> Option<(u64, String)> {
-    Pods::new(&record.changes).removals().into_iter().find_map(
-        |PodRemoval { at_us, pod, .. }| {
-            let period_us = at_us..at_us + ENDPOINT_DELAY_US;
-            let contacts = record.contacts.iter().flatten().filter(|it| {
-                it.kind == ContactKind::Request && it.peer == *pod.host() && it.host != it.peer
-            });
-            let last_us = contacts.map(|it| it.at_us).filter(|us| period_us.contains(us)).max()?;
-
-            // A request that times out can end much later.
-            let is_affected = failed.sent_us <= last_us
-                && failed.ended_us() >= at_us
-                && (failed.sent_us >= at_us || period_us.contains(&failed.ended_us()));
-            let text = format!(
-                "a request was sent to {}, which was terminating since {}",
-                pod.name,
-                clock(at_us)
-            );
-            is_affected.then_some((last_us, text))
-        },
-    )
 }
 
 /// Returns the service to which a client sent its requests, if there is only one.

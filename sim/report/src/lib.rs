@@ -56,6 +56,7 @@ pub mod request_trace;
 mod sparkline;
 pub mod sweep;
 pub mod table;
+mod termination;
 pub mod text;
 mod time;
 mod timeline;

@@ -245,7 +245,8 @@ impl PhaseData<'_> {
         });
 
         let mut failures = BTreeMap::new();
-        for request in self.records.iter().filter(|it| it.has_failed()) {
+        let is_rate_limited = |it: &RequestRecord| it.outcome == HttpResult::Status(429);
+        for request in self.records.iter().filter(|it| it.has_failed() && !is_rate_limited(it)) {
             *failures.entry(request.outcome.to_string()).or_default() += 1;
         }
         let actual = match failures.values().sum::<u64>() {
@@ -642,6 +643,13 @@ pub(crate) mod tests {
             let checked = check("zero_downtime: web", &records, &Pods::new(&changes));
             assert_eq!(checked.expectations[0].passed, Some(passed), "{removed:?}");
         }
+    }
+
+    #[test]
+    fn rate_limit_is_not_downtime() {
+        let records = [request(0, 10, HttpResult::Status(429), "a")];
+        let checked = check("zero_downtime: web", &records, &Pods::new(&[]));
+        assert_eq!(checked.expectations[0].passed, Some(true));
     }
 
     #[test]

@@ -347,8 +347,7 @@ pub trait SystemUnderTest: Send + Sync + 'static {
         self.hosts(service).len()
     }
 
-    /// Returns the pods that a drain of `node` would evict. Needed only on a platform that records
-    /// contacts.
+    /// Returns the pods that a drain of `node` would evict.
     fn evictable_pods(&self, _node: &str) -> Vec<String> {
         Vec::new()
     }

@@ -121,6 +121,8 @@ impl Testbed {
             images::lookup(registry.permissions.clone(), PullMode::Disabled, frontend.clone());
         with_images.images = Some(ImageLookup::new(lookup));
         let real = |scenario: &Scenario| {
+            let mut scenario = scenario.clone();
+            scenario.exclude_implicit_node_faults();
             let base = plan(scenario.clone(), &registry)?;
             Ok::<_, Diagnostics>(Project {
                 generator: RunGenerator::new(
@@ -153,6 +155,12 @@ impl Testbed {
             scenario = default.scenario(&project, false)?;
             discovery::check_reachable(&scenario)?;
             project = real(&scenario)?;
+        }
+        if selection.explore && scenario.clone().exclude_implicit_node_faults() {
+            frontend.print(
+                "note: `drain` and `power_off` are generated on a cluster only if `explore.faults` lists them, \
+                 so a seed may have other faults in the simulation",
+            );
         }
         if project.generator.needs_baseline(selection) {
             let result = plan(scenario, programs)

@@ -105,8 +105,8 @@ pub static CHECKS: [CheckRow; 19] = [
     CheckRow {
         check: Check::DrainCompletes,
         name: "drain-completes",
-        condition: "a drain still cannot evict a pod 120 s after the last phase (rule 3)",
-        effect: CheckEffect::Fails { setting: "a longer phase, or `cordon` instead of `drain`" },
+        condition: "a drain still cannot evict a pod after the last phase, the longest grace period and 120 s more (rule 3)",
+        effect: CheckEffect::Fails { setting: "a longer `recovery.within`" },
         evaluate: None,
     },
     CheckRow {

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    assert_contains, directory, directory_with, edit, err, expect_status, out, out_json, read,
-    squall, unwrapped, write,
+    assert_contains, directory_with, edit, err, expect_status, out, out_json, read, squall,
+    unwrapped, write,
 };
 use crate::why::orders;
 
@@ -203,9 +203,8 @@ fn crash_loop_is_reported_with_its_masked_error() {
     assert!(summary["virtual_ms"].as_u64().unwrap() < 100_000, "before the timeout: {summary}");
 }
 
-#[test]
-fn kubernetes_manifest_is_tested_through_its_ingress() {
-    let manifest = "apiVersion: apps/v1
+/// A Deployment with two replicas behind an Ingress.
+const SHOP: &str = "apiVersion: apps/v1
 kind: Deployment
 metadata: {name: api}
 spec:
@@ -213,7 +212,13 @@ spec:
   selector: {matchLabels: {app: api}}
   template:
     metadata: {labels: {app: api}}
-    spec: {containers: [{name: api, image: shop, env: [{name: PORT, value: '3000'}]}]}
+    spec:
+      containers:
+        - name: api
+          image: shop
+          env: [{name: PORT, value: '3000'}]
+          readinessProbe: {tcpSocket: {port: 3000}, periodSeconds: 1}
+          lifecycle: {preStop: {sleep: {seconds: 5}}}
 ---
 apiVersion: v1
 kind: Service
@@ -229,13 +234,106 @@ spec:
       http:
         paths: [{path: /v1, pathType: Prefix, backend: {service: {name: shop, port: {number: 3000}}}}]
 ";
-    let directory = directory("discovery-kubernetes");
-    write(&directory, "shop.yaml", manifest);
+
+#[test]
+fn kubernetes_manifest_is_tested_through_its_ingress() {
+    let directory = directory_with("discovery-kubernetes", &[("shop.yaml", SHOP)]);
     let run = expect_status(&directory, "run shop.yaml --use api=stub --verbose", 0);
     let parts = [
         "/v1 (Host: shop.test) reaches ingress-nginx-controller, api.",
         "ok kill api-1",
         "ok redeploy api",
+        "ok drain the node of api-1",
     ];
     assert_contains(&unwrapped(&out(&run)), &parts);
+}
+
+#[test]
+fn planned_operations_fail_without_a_pre_stop_hook_and_with_a_strict_budget() {
+    let manifest = SHOP.replace("{preStop: {sleep: {seconds: 5}}}", "{}")
+        + "---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: strict}
+spec: {minAvailable: 2, selector: {matchLabels: {app: api}}}
+";
+    let directory = directory_with("discovery-operations", &[("shop.yaml", &manifest)]);
+    let run = expect_status(&directory, "run shop.yaml --use api=stub --keep-going", 1);
+    let parts = [
+        "FAIL redeploy api downtime was",
+        "began to terminate, and was still sent requests",
+        "preStop",
+        "does not end: PodDisruptionBudget strict forbids evicting",
+    ];
+    assert_contains(&unwrapped(&out(&run)), &parts);
+}
+
+#[test]
+fn operations_that_cannot_end_on_the_simulated_cluster_are_omitted() {
+    let affinity = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
+                    [{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: api}}}]}}";
+    let spread = SHOP
+        .replace("replicas: 2", "replicas: 3")
+        .replace("      containers:", &format!("      {affinity}\n      containers:"));
+    let standalone = format!(
+        "{SHOP}---\n{{apiVersion: v1, kind: Pod, metadata: {{name: tool}}, spec: {{containers: [{{name: api, image: shop}}]}}}}"
+    );
+
+    for (name, manifest, present, absent) in [
+        ("spread", spread, "drain:", "rollout_restart:"),
+        ("standalone", standalone, "rollout_restart:", "drain:"),
+    ] {
+        let directory = directory_with(&format!("discovery-{name}"), &[("shop.yaml", &manifest)]);
+        let text = out(&expect_status(&directory, "init shop.yaml --use shop=stub --output -", 0));
+        assert!(text.contains(present) && !text.contains(absent), "{text}");
+    }
+}
+
+#[test]
+fn drain_waits_for_a_long_grace_period() {
+    let manifest = SHOP.replace("seconds: 5", "seconds: 250").replace(
+        "      containers:",
+        "      terminationGracePeriodSeconds: 300\n      containers:",
+    );
+    let directory = directory_with("discovery-grace", &[("shop.yaml", &manifest)]);
+    let arguments =
+        ["run", "shop.yaml", "--use", "api=stub", "--experiment", "drain the node of api-1"];
+    assert_contains(&out(&squall(&directory, &arguments)), &["passed:"]);
+}
+
+#[test]
+fn generated_faults_may_target_pods_that_are_being_replaced() {
+    let directory = directory_with("discovery-replaced", &[("shop.yaml", SHOP)]);
+    let sweep = "sweep shop.yaml --use api=stub --explore --seeds 0..10";
+    let text = out(&expect_status(&directory, sweep, 0));
+    assert!(!text.contains("inconclusive"), "{text}");
+}
+
+#[test]
+fn stateful_set_is_rolled_and_its_pods_are_deleted() {
+    let manifest = SHOP
+        .replace("Deployment", "StatefulSet")
+        .replace("replicas: 2", "replicas: 2\n  serviceName: shop");
+    let directory = directory_with("discovery-stateful-set", &[("shop.yaml", &manifest)]);
+    let run = expect_status(&directory, "run shop.yaml --use api=stub", 0);
+    assert_contains(&unwrapped(&out(&run)), &["ok redeploy api", "ok delete all pods of api"]);
+}
+
+#[test]
+fn chart_that_starts_only_without_the_order_of_its_hooks_fails() {
+    let manifest = format!(
+        "{SHOP}---
+apiVersion: batch/v1
+kind: Job
+metadata: {{name: migrate, annotations: {{helm.sh/hook: pre-install}}}}
+spec:
+  template:
+    spec:
+      restartPolicy: Never
+      containers: [{{name: migrate, image: busybox, command: [sh, -c, 'until nc -z shop 3000; do sleep 1; done']}}]
+"
+    );
+    let directory = directory_with("discovery-hook", &[("shop.yaml", &manifest)]);
+    let run = expect_status(&directory, "run shop.yaml --use api=stub --use migrate=emulator", 1);
+    assert_contains(&unwrapped(&out(&run)), &["the pre-install hook migrate has not completed"]);
 }

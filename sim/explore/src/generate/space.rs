@@ -181,6 +181,9 @@ impl<'a> FaultSpace<'a> {
             ExploreFault::PowerOff if is_kubernetes => {
                 node_fault_obstacle(self.budget, self.layout)
             }
+            ExploreFault::Drain if self.layout.has_standalone_pod => {
+                Some("nothing would replace a standalone pod")
+            }
             ExploreFault::Drain => node_fault_obstacle(self.budget, self.layout),
             _ if kind.damages_files() && is_kubernetes => {
                 Some("the kubelet restarts a killed container before its files can be changed")

@@ -77,12 +77,12 @@ fn class_weight(class: &ModelClass) -> u64 {
 /// preemptions, and all between processes, need it.
 pub(super) fn kind_weight(kind: &ExploreFault) -> u64 {
     use ExploreFault::{
-        BitFlip, CrashLoop, DiskStall, Isolate, Kill, OneWay, Partition, Pause, Stress,
+        BitFlip, CrashLoop, DiskStall, Drain, Isolate, Kill, OneWay, Partition, Pause, Stress,
     };
     match kind {
         Partition => 10,
         DiskStall => 6,
-        Kill => 4,
+        Kill | Drain => 4,
         Pause | Stress(..) => 3,
         CrashLoop | Isolate | OneWay | BitFlip => 2,
         _ => 1,

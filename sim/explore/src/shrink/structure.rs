@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use squall_record::FailedCheck;
-use squall_scenario::file::{RoleRule, Scenario, ScenarioStep, StepAction};
+use squall_scenario::file::{ExpectedQuantity, RoleRule, Scenario, ScenarioStep, StepAction};
 
 use super::{FailureCause, ShrinkSearch, action, subset};
 
@@ -199,6 +199,13 @@ fn services(search: &mut ShrinkSearch<'_>) {
         let exclude = |scenario: &mut Scenario| {
             scenario.system.exclude.push(service.name.clone().into());
             scenario.system.scale.remove(&service.name);
+            for expectation in scenario.phases.iter_mut().flat_map(|it| &mut it.expect) {
+                if let ExpectedQuantity::ZeroDowntime(names) = &mut expectation.quantity
+                    && names.len() > 1
+                {
+                    names.retain(|name| name.value != service.name);
+                }
+            }
         };
         if is_needed || !search.try_change(exclude) {
             search.try_change(|scenario| {

@@ -11,9 +11,6 @@ use proptest::sample::select;
 use squall_explore::generate::{generate, generate_branch};
 use squall_explore::layout::{ClientLayout, RoleLayout, SystemLayout};
 use squall_fault::KubectlVerb;
-use squall_fault::KubectlVerb;
-use squall_fault::KubectlVerb;
-use squall_fault::KubectlVerb;
 use squall_host::pattern;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
 use squall_scenario::file::write::write;
@@ -240,6 +237,21 @@ fn generated_faults_target_a_job_only_if_named_explicitly() {
     };
     assert!(!is_killed("['*']"));
     assert!(is_killed("[db2]"));
+}
+
+#[test]
+fn real_cluster_has_only_the_listed_faults_of_nodes() {
+    for (budget, has_changed, has_drain) in [("", true, false), ("faults: drain", false, true)] {
+        let text = format!(
+            "scenario: x\nsystem: {{kubernetes: k8s.yaml}}\nphases: [{{phase: a, for: 60s, explore: {{{budget}}}}}]"
+        );
+        let mut scenario = Scenario::read("x.yaml".into(), &text).unwrap();
+        assert_eq!(scenario.exclude_implicit_node_faults(), has_changed);
+
+        let kinds = scenario.phases[0].explore.as_ref().unwrap().kinds();
+        assert_eq!(kinds.contains(&ExploreFault::Drain), has_drain);
+        assert!(!kinds.contains(&ExploreFault::PowerOff));
+    }
 }
 
 #[test]

@@ -24,6 +24,9 @@ use files::ChartFiles;
 /// The file that identifies a chart's directory.
 pub(super) const FILE: &str = "Chart.yaml";
 
+/// What follows the path of that file in the name of the chart's rendering.
+pub(super) const RENDERED: &str = " (helm template)";
+
 /// The options of `helm template`. They apply to every chart of a system.
 #[derive(Clone, Debug, Default)]
 pub struct ChartOptions {
@@ -60,7 +63,7 @@ pub(super) fn read(file: &str, options: &ChartOptions, reader: &mut ManifestRead
         reader.notes.warn(&origin, message, help);
     }
     reader.default_namespace.clone_from(&options.namespace);
-    reader.rendered(&format!("{file} (helm template)"), &rendering.text);
+    reader.rendered(&format!("{file}{RENDERED}"), &rendering.text);
     reader.default_namespace = None;
 }
 

@@ -7,10 +7,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use itertools::Itertools;
 use squall_yaml::YamlNode;
 
-use crate::SourceObject;
+use crate::{SourceObject, helm};
 
 const EVENTS: &str = "helm.sh/hook";
 const WEIGHT: &str = "helm.sh/hook-weight";
@@ -46,10 +45,19 @@ impl InstallStep {
 }
 
 impl HookEvent {
-    /// Returns the event of a hook. One that has both runs only once.
-    fn of(object: &YamlNode) -> Option<Self> {
-        let has_event = |event: &Self| lists(object, EVENTS, &event.to_string());
-        [Self::PreInstall, Self::PostInstall].into_iter().find(has_event)
+    /// Returns the first event of a hook.
+    pub(crate) fn of(object: &YamlNode) -> Option<Self> {
+        [Self::PreInstall, Self::PostInstall].into_iter().find(|event| event.is_listed(object))
+    }
+
+    fn is_listed(self, object: &YamlNode) -> bool {
+        lists(object, EVENTS, &self.to_string())
+    }
+
+    /// Returns true if the object is created at this event. A temporary hook is created at both, unless it is a Job or a Pod.
+    fn creates(self, hook: &SourceObject) -> bool {
+        let is_repeated = is_temporary(&hook.node) && !hook.runs_to_completion();
+        Self::of(&hook.node) == Some(self) || (is_repeated && self.is_listed(&hook.node))
     }
 }
 
@@ -72,22 +80,26 @@ pub(crate) fn is_temporary(object: &YamlNode) -> bool {
     HookEvent::of(object).is_some() && lists(object, DELETE_POLICY, "hook-succeeded")
 }
 
-/// Returns the steps that install each file with hooks as one release. The objects of other files, such as a
-/// database that the chart expects, are in no step: they exist before the first.
+/// Returns the steps that install the files with hooks. Each chart is a release, and all other such files together
+/// are one. The objects of the remaining files, such as a database that a chart expects, are in no step.
 pub(crate) fn install_steps(objects: &[Arc<SourceObject>]) -> Vec<InstallStep> {
-    let hooks = objects.iter().filter(|it| HookEvent::of(&it.node).is_some());
-    let releases = hooks.map(|it| &it.file).sorted().dedup();
-    let releases = releases.sorted_by_key(|file| objects.iter().position(|it| it.file == **file));
+    let mut files = Vec::new();
+    for hook in objects.iter().filter(|it| HookEvent::of(&it.node).is_some()) {
+        files.extend(Some(&hook.file).filter(|file| !files.contains(file)));
+    }
+    let (charts, others): (Vec<_>, Vec<_>) =
+        files.into_iter().partition(|it| it.ends_with(helm::RENDERED));
 
     let mut steps = Vec::new();
-    for file in releases {
-        let with_event = |event| {
-            let release = objects.iter().filter(|it| it.file == *file);
-            Vec::from_iter(release.filter(|it| HookEvent::of(&it.node) == event).cloned())
+    for files in [&others[..]].into_iter().filter(|it| !it.is_empty()).chain(charts.chunks(1)) {
+        let release = objects.iter().filter(|it| files.contains(&&it.file));
+        let run = |event: HookEvent| {
+            hook_steps(event, release.clone().filter(|it| event.creates(it)).cloned().collect())
         };
-        let run = |event| hook_steps(event, with_event(Some(event)));
+        let resources = release.clone().filter(|it| HookEvent::of(&it.node).is_none());
+
         steps.extend(run(HookEvent::PreInstall));
-        steps.push(InstallStep::Create(with_event(None)));
+        steps.push(InstallStep::Create(resources.cloned().collect()));
         steps.extend(run(HookEvent::PostInstall));
     }
     steps
@@ -104,13 +116,6 @@ fn hook_steps(event: HookEvent, mut hooks: Vec<Arc<SourceObject>>) -> Vec<Instal
     let created = hooks.iter().map(|hook| InstallStep::Hook(event, hook.clone()));
     let temporary = hooks.iter().filter(|hook| is_temporary(&hook.node));
     created.chain(temporary.cloned().map(InstallStep::Delete)).collect()
-}
-
-impl SourceObject {
-    /// Returns true if Helm waits for it, when it is a hook.
-    pub fn runs_to_completion(&self) -> bool {
-        matches!(self.kind, "Job" | "Pod")
-    }
 }
 
 /// Returns true if the annotation `key` is a comma-separated list with `item`.

@@ -64,6 +64,12 @@ pub struct KubePlan {
 }
 
 impl KubePlan {
+    /// Returns true if a pod that is meant to keep running has no controller, so that nothing replaces it.
+    pub fn has_standalone_pod(&self) -> bool {
+        let mut pods = self.workloads.iter().filter(|it| matches!(it.kind, WorkloadKind::Pod));
+        pods.any(|it| it.template.restart == PodRestartPolicy::Always)
+    }
+
     /// Sets the replica count of each DaemonSet for a cluster with these nodes.
     pub fn count_daemon_pods(&mut self, nodes: &[String]) {
         for workload in &mut self.workloads {
@@ -107,6 +113,16 @@ impl WorkloadPlan {
     /// is neither in the manifest nor declared by the scenario.
     pub fn container_for_image(&self, image: &str) -> Option<&PodContainer> {
         self.templates().flat_map(|template| &template.containers).find(|it| it.image == image)
+    }
+
+    /// Returns true if a rollout must add a pod before it removes one, and each pod may need its own node.
+    pub fn needs_spare_node(&self) -> bool {
+        let WorkloadKind::Deployment(RolloutPolicy { rolling: Some(limits), .. }) = self.kind
+        else {
+            return false;
+        };
+        limits.max_unavailable.to_count(self.replicas, false) == 0
+            && !self.template.placement.anti_affinity.is_empty()
     }
 
     /// Parses the ordinal from the name of a StatefulSet pod.

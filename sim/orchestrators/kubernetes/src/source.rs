@@ -27,6 +27,11 @@ impl SourceObject {
         self.kind == kind && self.namespace == namespace && self.name == name
     }
 
+    /// Returns true if Helm waits for it to succeed, when it is a hook.
+    pub fn runs_to_completion(&self) -> bool {
+        matches!(self.kind, "Job" | "Pod")
+    }
+
     /// Returns the location of a field, given a path in API server notation such as
     /// `spec.ports[0].name`. Falls back to the nearest existing ancestor.
     pub fn field_origin(&self, path: &str) -> Origin {

@@ -118,7 +118,7 @@ impl NodeAccess {
             format!("rollout status daemonset/{NAME} --namespace {namespace} --timeout=60s");
         if let Err(output) = kubectl.run(&ready).await {
             let pods = kubectl.get(&format!("pods --namespace {namespace}")).await?;
-            let stuck = pods.iter().find_map(|pod| ClusterPod::from_json(pod).stuck_reason());
+            let stuck = pods.iter().find_map(|pod| ClusterPod::from_json(pod).stuck_reason(false));
             return Err(inaccessible(
                 [Some(stuck.unwrap_or(output)), built.err()].into_iter().flatten().join("; "),
             ));

@@ -395,10 +395,11 @@ impl ClusterPlatform {
 
     async fn bring_up(self) -> Result<(), String> {
         let system = self.system();
+        let has_hooks = !system.plan.install_steps.is_empty();
         let stuck = async {
             loop {
                 sleep(POLL_INTERVAL).await;
-                if let Some(why) = self.pods().iter().find_map(ClusterPod::stuck_reason) {
+                if let Some(why) = self.pods().iter().find_map(|pod| pod.stuck_reason(has_hooks)) {
                     break why;
                 }
             }
@@ -684,13 +685,18 @@ impl SystemUnderTest for ClusterPlatform {
         Box::pin(ready(Err(UNSUPPORTED.to_owned())))
     }
 
-    fn eviction_error(&self, node: &str) -> Option<String> {
+    fn evictable_pods(&self, node: &str) -> Vec<String> {
         let is_daemon = |pod: &ClusterPod| {
             self.workload(&pod.workload)
                 .is_ok_and(|it| matches!(it.kind, WorkloadKind::DaemonSet(_)))
         };
-        let pod = self.targets(node).into_iter().find(|it| !it.is_terminating && !is_daemon(it))?;
-        Some(format!("the API server has not accepted the eviction of {}", pod.name))
+        let pods = self.targets(node).into_iter().filter(|it| !it.is_terminating && !is_daemon(it));
+        pods.map(|pod| self.lock().unique_name(&pod)).collect()
+    }
+
+    fn eviction_error(&self, node: &str) -> Option<String> {
+        let pod = self.evictable_pods(node).pop()?;
+        Some(format!("the API server has not accepted the eviction of {pod}"))
     }
 
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {

@@ -139,16 +139,14 @@ impl ClusterPod {
         self.containers.iter().filter(|container| container.is_running)
     }
 
-    /// Returns the reason if a container cannot start and will not recover on its own.
-    pub(crate) fn stuck_reason(&self) -> Option<String> {
-        const PERMANENT: [&str; 4] = [
-            "ImagePullBackOff",
-            "ErrImageNeverPull",
-            "InvalidImageName",
-            "CreateContainerConfigError",
-        ];
+    /// Returns the reason if a container cannot start and will not recover on its own. With `has_hooks`, a
+    /// missing ConfigMap or Secret may still be created.
+    pub(crate) fn stuck_reason(&self, has_hooks: bool) -> Option<String> {
+        const PERMANENT: [&str; 3] = ["ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"];
+        let permanent =
+            PERMANENT.into_iter().chain((!has_hooks).then_some("CreateContainerConfigError"));
         let mut waiting = self.containers.iter().filter_map(|one| one.waiting.as_ref());
-        let why = waiting.find(|why| PERMANENT.iter().any(|reason| why.starts_with(reason)))?;
+        let why = waiting.find(|why| permanent.clone().any(|reason| why.starts_with(reason)))?;
         Some(format!("{}: {why}", self.name))
     }
 
@@ -311,7 +309,10 @@ mod tests {
         let of = |key: &str, status: Value| pod(json!({"phase": "Pending", key: [status]}));
         let stuck = of("containerStatuses", waits("ImagePullBackOff"));
         assert_eq!(stuck.status, "ImagePullBackOff");
-        assert_eq!(stuck.stuck_reason().unwrap(), "web-5d4-x: ImagePullBackOff: no such image");
+        assert_eq!(
+            stuck.stuck_reason(false).unwrap(),
+            "web-5d4-x: ImagePullBackOff: no such image"
+        );
         assert_eq!(of("initContainerStatuses", waits("PodInitializing")).status, "Init:0/1");
         assert_eq!(
             of("initContainerStatuses", waits("CrashLoopBackOff")).status,

@@ -81,6 +81,7 @@ impl SystemUnderTest for KubernetesSystem {
     fn act(&self, target: &str, process: ProcessAction) -> SystemFuture {
         let (kube, target) = (self.kube.clone(), self.target(target));
         let is_node = self.manifests.parameters.nodes.contains(&target);
+        let deletion = kube.delete_pod(&target, None);
         Box::pin(async move {
             match process {
                 ProcessAction::Kill => kube.signal(&target, HostSignal::Kill),
@@ -91,7 +92,7 @@ impl SystemUnderTest for KubernetesSystem {
                 // The kubelet restarts killed containers, but not those disabled by `pod-failure`.
                 ProcessAction::Start => kube.set_pod_failure(&target, false),
                 // A graceful stop, like `docker stop`. The controller creates a replacement pod.
-                ProcessAction::Stop => kube.delete_pod(&target, None).await,
+                ProcessAction::Stop => deletion.await,
                 // Both actions replace the workload's pods.
                 ProcessAction::Restart | ProcessAction::Recreate => kube.rollout_restart(&target),
             }
@@ -123,8 +124,7 @@ impl SystemUnderTest for KubernetesSystem {
     }
 
     fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
-        let (kube, pod) = (self.kube.clone(), pod.to_owned());
-        Box::pin(async move { kube.delete_pod(&pod, Some(grace)).await })
+        Box::pin(self.kube.delete_pod(pod, Some(grace)))
     }
 
     fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture {
@@ -157,9 +157,10 @@ impl SystemUnderTest for KubernetesSystem {
     fn kubectl(&self, command: KubectlCommand) -> SystemFuture {
         let (kube, KubectlCommand { verb, target }) = (self.kube.clone(), command);
         let target = if verb.targets_nodes() { target } else { self.target(&target) };
+        let deletion = kube.delete_pod(&target, None);
         Box::pin(async move {
             match verb {
-                KubectlVerb::DeletePod => kube.delete_pod(&target, None).await,
+                KubectlVerb::DeletePod => deletion.await,
                 KubectlVerb::RolloutRestart => kube.rollout_restart(&target),
                 KubectlVerb::SetImage(image) => kube.set_image(&target, &image),
                 KubectlVerb::Drain => kube.drain(&target).await,

@@ -89,6 +89,33 @@ failed";
 }
 
 #[test]
+fn pre_stop_is_named_only_if_a_terminating_pod_rejected_requests() {
+    use ContactKind::{Failure, Request};
+
+    for (deleted_s, kinds, is_named) in [
+        (11, &[Request, Failure][..], true),
+        (11, &[Request], false),
+        (11, &[], false),
+        (8, &[Request, Failure], false),
+    ] {
+        let mut record = record(60);
+        let State::Pod(web) = state(0, "web", true).state else { unreachable!() };
+        let replica = Pod { name: "web-2".into(), ..web };
+        let at_us = deleted_s * SECOND_US;
+        record.changes.push(StateChange { at_us, state: State::Pod(replica.clone()) });
+        let terminating = Pod { status: "Terminating".into(), ready: false, ..replica };
+        record.changes.push(StateChange { at_us, state: State::Pod(terminating) });
+        let contact =
+            |&kind| Contact { host: "load".into(), at_us: at_us + 1, kind, peer: "web-2".into() };
+        record.contacts.as_mut().unwrap().extend(kinds.iter().map(contact));
+
+        let text = terminal(&record, Verbosity::Normal);
+        assert_eq!(text.contains("web-2 began to terminate"), is_named, "{text}");
+        assert_eq!(text.contains("preStop"), is_named, "{text}");
+    }
+}
+
+#[test]
 fn connection_that_resumed_is_not_a_change() {
     let text = terminal(&record(60), Verbosity::Normal);
     assert!(text.contains("api | connection failed") && !text.contains("last response"), "{text}");

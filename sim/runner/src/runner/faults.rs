@@ -11,10 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::{FutureExt, ready};
+use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
 use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
 use squall_host::Mutex;
-use squall_record::{Event, Name, TimedEvent, micros, pod_name};
+use squall_record::{
+    Event, Invariant, Name, Property, PropertyExample, PropertyKind, TimedEvent, micros, pod_name,
+};
 use squall_scenario::file::{ExecStep, FaultTargets, KubectlCommand, ScenarioStep};
 use squall_scenario::file::{
     HealScope, LinkEnd, Links, LoadChange, Located, RequestPace, StepAction, texts,
@@ -468,8 +471,10 @@ impl<'a> FaultInjector<'a> {
                 self.stopped.remove(&service.value);
             }
             let done = self.runner.system.act(service, process);
-            // A container that was killed or restarted in the meantime is no longer paused.
-            let may_be_over = undo && process == ProcessAction::Unpause;
+            // A container that was killed or restarted in the meantime is no longer paused, and a deleted
+            // pod may have no replacement yet.
+            let may_be_over =
+                undo && (process == ProcessAction::Unpause || self.pods_named(service).is_empty());
             let done = if may_be_over { done.map(|done| done.or(Ok(()))).boxed() } else { done };
             steps.push((what, done));
         }
@@ -572,9 +577,23 @@ impl<'a> FaultInjector<'a> {
         (command.to_string(), self.runner.system.kubectl(command))
     }
 
-    /// Returns why a step does not end, if it is a drain that cannot evict a pod.
-    pub(super) fn eviction_error(&self, step: &str) -> Option<String> {
-        self.runner.system.eviction_error(self.drains.get(step)?)
+    /// Returns the result of `drain-completes`, if a step that has not ended is a drain that cannot evict a pod.
+    pub(super) fn blocked_drain(&self, step: &str) -> Option<Invariant> {
+        let node = self.drains.get(step)?;
+        let detail = format!("`{step}` does not end: {}", self.runner.system.eviction_error(node)?);
+
+        let example = PropertyExample {
+            at_us: micros(self.runner.platform.now()),
+            container: node.as_str().into(),
+            details: Default::default(),
+            exit_status: None,
+        };
+        let property =
+            Property { kind: PropertyKind::Default, location: None, example: Some(example) };
+        Some(Invariant {
+            property: Some(property),
+            ..Check::DrainCompletes.result(Some(false), detail)
+        })
     }
 
     fn heal(&mut self, healed: HealScope) -> Vec<RunningStep> {

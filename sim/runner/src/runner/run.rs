@@ -465,7 +465,7 @@ async fn wait_for_part_end(
             let passed = matches!(done, Ok(Ok(())));
             let actual = match done {
                 Ok(Ok(())) => format!("after {:.3} s", start.elapsed().as_secs_f64()),
-                Ok(Err(why)) => why,
+                Ok(Err(why)) => format!("not done ({why})"),
                 Err(_) => "not done by then".to_owned(),
             };
             let rollout = Expectation {

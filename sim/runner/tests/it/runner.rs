@@ -709,7 +709,7 @@ phases:
         [
             check("rollout of a within 60s: after 4.000 s", true),
             check("rollout of b within 3s: not done by then", false),
-            check("rollout of missing within 3s: no such workload", false),
+            check("rollout of missing within 3s: not done (no such workload)", false),
         ]
     );
     assert_eq!(record.summary.verdict, Verdict::Failed);

@@ -186,7 +186,7 @@ keys! {
     requests: CountIs, |is| vec![(0, ExpectedQuantity::Requests(is.0))];
     /// Number of requests that do not count as a `success`: `0`, `< 5`.
     failed: CountIs, |is| vec![(0, ExpectedQuantity::Failed(is.0))];
-    /// Kubernetes workloads whose pods can replace each other. No request may fail, unless the phase
+    /// Kubernetes workloads whose pods can replace each other. No request may fail, except with status 429, unless the phase
     /// deletes a ready pod of another workload, or the last ready pod of one of these.
     zero_downtime: RawNames, |names| vec![(0, ExpectedQuantity::ZeroDowntime(names.0))];
 }

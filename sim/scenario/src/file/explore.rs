@@ -26,9 +26,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_yaml::{Either, InvalidValue, OrderedMap, scalar, suggestion};
 
-use super::Located;
 use super::step::BusyLoops;
 use super::values::{As, BoundedInteger, CommandLine, NonEmptyList, RawNames};
+use super::{Located, Scenario, SystemManifests};
 use crate::units::{Share, Time};
 
 /// Limits on the faults that `--explore` generates in a phase.
@@ -105,6 +105,27 @@ impl ExploreBudget {
             KINDS.into_iter().filter(|(_, class, kind)| is_in_model(class) && !is_listed(kind));
         let all = of_model.map(|(.., kind)| kind).chain(self.faults.iter().cloned());
         all.filter(|kind| !self.except.iter().any(|it| it.0.is_same_kind(kind))).collect()
+    }
+}
+
+impl Scenario {
+    /// Removes the faults of Kubernetes nodes from each budget whose `faults` does not list them. On a real cluster,
+    /// they would also affect unrelated pods. Returns true if a budget could have generated one.
+    pub fn exclude_implicit_node_faults(&mut self) -> bool {
+        if !matches!(self.system.manifests, SystemManifests::Kubernetes(_)) {
+            return false;
+        }
+
+        let mut has_changed = false;
+        for budget in self.phases.iter_mut().filter_map(|phase| phase.explore.as_mut()) {
+            for kind in [ExploreFault::Drain, ExploreFault::PowerOff] {
+                if budget.kinds().contains(&kind) && !budget.faults.contains(&kind) {
+                    budget.except.push(FaultKind(kind));
+                    has_changed = true;
+                }
+            }
+        }
+        has_changed
     }
 }
 

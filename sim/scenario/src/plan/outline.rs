@@ -37,6 +37,8 @@ pub struct SystemOutline {
     pub containers: Vec<ContainerInfo>,
     /// The longest time that a health check, readiness probe or liveness probe needs to report a failure.
     pub detection_time: Duration,
+    /// The longest grace period of a Kubernetes pod.
+    pub grace_max: Duration,
     /// Orchestrator-specific terms for error messages.
     pub terms: ManifestTerms,
 }
@@ -172,6 +174,7 @@ impl SystemOutline {
             unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
             detection_time: detection_times.max().unwrap_or_default(),
+            grace_max: Duration::ZERO,
             terms: COMPOSE,
         }
     }
@@ -222,6 +225,7 @@ impl SystemOutline {
             unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
             detection_time: detection_times.max().unwrap_or_default(),
+            grace_max: plan.workloads.iter().map(|it| it.template.grace).max().unwrap_or_default(),
             terms: KUBERNETES,
         }
     }

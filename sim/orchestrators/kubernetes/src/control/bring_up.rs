@@ -11,6 +11,7 @@ use super::owners::{RolloutProgress, WorkloadState};
 use super::pods::{ClusterPod, PodPhase};
 use super::state::KubeState;
 use super::{ControlPlane, Kube};
+use crate::HookEvent;
 use crate::plan::WorkloadKind;
 
 impl Kube {
@@ -35,11 +36,15 @@ impl Kube {
             let (state, now) = (inner.lock(), Instant::now());
             if let Some((event, at)) = state.installation.running_hook {
                 let name = &state.owners[at].shown;
+                let effect = match event {
+                    HookEvent::PreInstall => ", so Helm has not created the chart's other objects",
+                    HookEvent::PostInstall => "",
+                };
                 let pod = state.pods_of(at).last();
                 let status =
                     pod.map(|pod| format!(" ({})", state.describe(pod))).unwrap_or_default();
                 return Err(format!(
-                    "the {event} hook {name} has not completed after {within:?}{status}"
+                    "the {event} hook {name} has not completed after {within:?}{status}{effect}"
                 ));
             }
             let waiting = (0..owners).flat_map(|at| state.missing_of(at, now)).join("; ");
@@ -164,6 +169,7 @@ impl KubeState {
         let shown = &owner.shown;
         let min_ready = owner.min_ready();
         let desired = match &owner.workload.kind {
+            _ if owner.is_deleted => return Vec::new(),
             WorkloadKind::Job(_) if matches!(owner.job.end, Some(Ok(()))) => return Vec::new(),
             WorkloadKind::Job(job) => {
                 let count = owner.job.count(job.completions.unwrap_or(job.parallelism));

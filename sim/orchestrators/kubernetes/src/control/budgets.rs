@@ -19,7 +19,7 @@ impl Kube {
     /// Returns the active pods that [`Kube::drain`] would evict. Empty for an unknown node.
     pub fn evictable_pods(&self, node: &str) -> Vec<String> {
         let state = self.inner.lock();
-        let ids = state.node(node).map(|node| state.evictable_pods(node)).unwrap_or_default();
+        let ids = state.node(node).map(|node| state.drained_pods(node)).unwrap_or_default();
         let pods = ids.into_iter().filter_map(|id| state.pod(id));
         pods.filter(|pod| pod.active()).map(|pod| state.shown(pod)).collect()
     }
@@ -27,7 +27,7 @@ impl Kube {
     /// Returns why a pod on the node cannot be evicted now, if there is such a pod.
     pub fn eviction_error(&self, node: &str) -> Option<String> {
         let state = self.inner.lock();
-        let pods = state.evictable_pods(state.node(node).ok()?);
+        let pods = state.drained_pods(state.node(node).ok()?);
         pods.into_iter().find_map(|id| state.eviction_error(id))
     }
 
@@ -38,7 +38,7 @@ impl Kube {
         self.cordon(node)?;
         let pods = {
             let state = inner.lock();
-            let mut pods = state.evictable_pods(state.node(node)?);
+            let mut pods = state.drained_pods(state.node(node)?);
             pods.retain(|&id| state.pod(id).is_some_and(|pod| !pod.terminating()));
             pods
         };
@@ -81,6 +81,15 @@ impl Kube {
 }
 
 impl KubeState {
+    /// Returns the pods that a drain evicts. The generated ingress controller represents a part of the cluster, and stays.
+    fn drained_pods(&self, node: usize) -> Vec<PodId> {
+        let mut pods = self.movable_pods(node);
+        pods.retain(|id| {
+            self.pod(*id).is_some_and(|it| !self.owners[it.owner].workload.is_generated())
+        });
+        pods
+    }
+
     /// Returns why the API server rejects the eviction of a pod, if it does.
     fn eviction_error(&self, id: PodId) -> Option<String> {
         let pod = self.pod(id).filter(|pod| pod.active() && pod.phase != PodPhase::Pending)?;
@@ -98,7 +107,9 @@ impl KubeState {
         let covered = self.pods().filter(|it| budget.covers(it));
         let ready = covered.filter(|it| it.active() && it.ready.is_some()).count() as u32;
         let reason = match self.required_pods(budget) {
-            Ok(required) if ready - u32::from(is_ready) >= required => return None,
+            Ok(required) if ready > required => return None,
+            // `IfHealthyBudget`
+            Ok(required) if !is_ready && ready == required && required > 0 => return None,
             Ok(required) => format!("ready pods: {ready}, required: {required}"),
             Err(reason) => reason,
         };

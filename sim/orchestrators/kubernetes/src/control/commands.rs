@@ -44,17 +44,26 @@ impl Kube {
 
     /// `kubectl delete pod`, with `--grace-period` if given. Waits until the pods are gone. A grace
     /// period of 0 means `--force`: the pod is removed immediately, even if its processes still
-    /// run.
-    pub async fn delete_pod(&self, target: &str, grace: Option<Duration>) -> Result<(), String> {
-        let pods = self.inner.lock().targets(target)?;
-        let now = Instant::now();
-        self.inner.change(|state| {
-            for &id in &pods {
-                state.delete(id, grace, now);
-            }
-        });
-        self.inner.until_gone(&pods).await;
-        Ok(())
+    /// run. The target is resolved by the call, because each deletion renumbers a Deployment's pods.
+    pub fn delete_pod(
+        &self,
+        target: &str,
+        grace: Option<Duration>,
+    ) -> impl Future<Output = Result<(), String>> + use<> {
+        let inner = self.inner.clone();
+        let pods = inner.lock().targets(target);
+
+        async move {
+            let pods = pods?;
+            let now = Instant::now();
+            inner.change(|state| {
+                for &id in &pods {
+                    state.delete(id, grace, now);
+                }
+            });
+            inner.until_gone(&pods).await;
+            Ok(())
+        }
     }
 
     pub fn rollout_restart(&self, workload: &str) -> Result<(), String> {

@@ -20,7 +20,7 @@ use crate::plan::{CountOrPercent, RollingStrategy, RolloutPolicy};
 impl CountOrPercent {
     /// Resolves the value to a count. A percentage of the total is rounded up if `round_up` is
     /// true, otherwise down.
-    pub(super) fn to_count(self, total: u32, round_up: bool) -> u32 {
+    pub(crate) fn to_count(self, total: u32, round_up: bool) -> u32 {
         let percent = match self {
             Self::Count(count) => return count,
             Self::Percent(percent) => u64::from(percent),

@@ -34,7 +34,7 @@ impl Installation {
         match past.iter().rfind(|step| creates(step) || deletes(step)) {
             Some(step) if creates(step) => None,
             _ if future.iter().any(creates) => Some("Helm has not created yet"),
-            last => last.map(|_| "Helm has deleted, because it is a hook with `hook-succeeded`"),
+            last => last.map(|_| "Helm has deleted after `hook-succeeded`"),
         }
     }
 }
@@ -48,11 +48,17 @@ impl ControlPlane {
         };
         self.create(|kind, namespace, name| !is_in(&steps, kind, namespace, name));
 
+        // The generated ingress controller resolves the names of its backends when it starts.
+        let last_release = steps.iter().rposition(|it| matches!(it, InstallStep::Create(_)));
+        if last_release.is_none() {
+            self.start_ingress_controller();
+        }
+
         for (index, step) in steps.iter().enumerate() {
             self.change(|state| state.installation.begun += 1);
-            let (earlier, current) = (&steps[..index], &steps[index..=index]);
             self.create(|kind, namespace, name| {
-                is_in(current, kind, namespace, name) && !is_in(earlier, kind, namespace, name)
+                is_in(&steps[index..=index], kind, namespace, name)
+                    && !is_in(&steps[..index], kind, namespace, name)
             });
 
             match step {
@@ -60,10 +66,20 @@ impl ControlPlane {
                     self.wait_for_hook(*event, hook).await?;
                 }
                 InstallStep::Delete(hook) => self.change(|state| state.delete_workload(hook)),
+                InstallStep::Create(_) if last_release == Some(index) => {
+                    self.start_ingress_controller()
+                }
                 InstallStep::Hook(..) | InstallStep::Create(_) => {}
             }
         }
         Ok(())
+    }
+
+    fn start_ingress_controller(self: &Arc<Self>) {
+        let controller = self.lock().owners.iter().position(|it| it.workload.is_generated());
+        if let Some(at) = controller {
+            self.apply(at);
+        }
     }
 
     /// Starts the controllers of the Services and workloads whose kind, namespace and name match.
@@ -79,7 +95,9 @@ impl ControlPlane {
 
         let workloads = Vec::from_iter(self.lock().owners.iter().map(|it| it.workload.clone()));
         for (at, workload) in workloads.iter().enumerate() {
-            if is_selected(workload.kind.name(), &workload.namespace, &workload.name) {
+            if !workload.is_generated()
+                && is_selected(workload.kind.name(), &workload.namespace, &workload.name)
+            {
                 self.apply(at);
             }
         }
@@ -125,7 +143,7 @@ impl KubeState {
 
     fn delete_workload(&mut self, object: &SourceObject) {
         let Some(at) = self.owner_of(object) else { return };
-        self.owners[at].replicas = 0;
+        self.owners[at].is_deleted = true;
         for id in Vec::from_iter(self.pods_of(at).map(|pod| pod.id)) {
             self.delete(id, None, Instant::now());
         }

@@ -66,11 +66,9 @@ impl KubeState {
         node.is_none_or(|node| self.nodes[node].powered)
     }
 
-    /// Returns the pods that are evicted from a drained or unreachable node. The generated ingress controller
-    /// represents a part of the cluster, and stays.
-    pub(super) fn evictable_pods(&self, node: usize) -> Vec<PodId> {
+    /// Returns the pods that are on a node, except those of DaemonSets.
+    pub(super) fn movable_pods(&self, node: usize) -> Vec<PodId> {
         let pods = self.pods().filter(|pod| pod.node == Some(node) && !self.is_daemon_pod(pod));
-        let pods = pods.filter(|pod| !self.owners[pod.owner].workload.is_generated());
         pods.map(|pod| pod.id).collect()
     }
 }
@@ -130,7 +128,7 @@ impl ControlPlane {
                 return;
             }
             let now = Instant::now();
-            for id in state.evictable_pods(node) {
+            for id in state.movable_pods(node) {
                 state.delete(id, None, now);
             }
         });

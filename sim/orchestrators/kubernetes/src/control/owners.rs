@@ -20,6 +20,7 @@ pub(super) struct WorkloadState {
     pub(super) shown: String,
     /// The desired number of pods.
     pub(super) replicas: u32,
+    pub(super) is_deleted: bool,
     /// All revisions of the pod template. `current` indexes the one most recently selected.
     pub(super) revisions: Vec<Revision>,
     pub(super) current: usize,
@@ -89,6 +90,7 @@ impl WorkloadState {
         let purpose = format!("names {}/{}", workload.namespace, workload.name);
         let mut owner = Self {
             replicas: workload.replicas,
+            is_deleted: false,
             revisions: Vec::new(),
             current: 0,
             previous: 0,
@@ -142,6 +144,7 @@ impl KubeState {
     /// Computes the next actions of a workload's controller.
     fn reconcile_actions(&mut self, owner: usize, now: Instant) -> ReconcileActions {
         let mut actions = match self.owners[owner].workload.clone().kind {
+            _ if self.owners[owner].is_deleted => ReconcileActions::default(),
             WorkloadKind::Deployment(rollout) => self.deployment(owner, rollout, now),
             WorkloadKind::StatefulSet(ref set) => self.stateful(owner, set, now),
             WorkloadKind::Job(job) => self.job(owner, job, now),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use squall_container::hosts::{
-    HostConfig, HostId, InheritedDirectories, NetworkAttachment, ResolverOptions, SharedDirectory,
+    HostConfig, HostId, InheritedDirectories, NetworkAttachment, ResolverOptions,
 };
 use tokio::time::Instant;
 
@@ -51,8 +51,10 @@ impl ControlPlane {
 
     fn add_host(&self, state: &KubeState, pod: &ClusterPod, address: Ipv4Addr) -> HostId {
         let host = self.manager.add_host(state.host_config(pod, address));
-        for (directory, shared) in shared_volumes(pod) {
-            self.manager.mount(host, directory, shared);
+        for mount in pod.template.on_host().flat_map(|it| &it.mounts) {
+            if let Some(shared) = &mount.shared {
+                self.manager.mount(host, &mount.directory, shared);
+            }
         }
         self.mount_volumes(state, pod, (host, host), pod.template.host_mounts());
         host
@@ -170,17 +172,14 @@ impl KubeState {
     fn assign_address(&mut self, id: PodId, address: Ipv4Addr) {
         let Some(pod) = self.pod_mut(id) else { return };
         let previous = pod.address.replace(address);
-        let (owner, Some(node)) = (pod.owner, pod.node) else { return };
+        let owner = pod.owner;
+        let Some(node) = pod.node else { return };
 
         self.addresses.insert(address.into(), self.owners[owner].shown.clone());
         let addresses = &mut self.nodes[node].addresses;
         addresses.take(address);
-        previous.into_iter().for_each(|previous| addresses.release(previous));
+        if let Some(previous) = previous {
+            addresses.release(previous);
+        }
     }
-}
-
-/// Returns the mount points and shared volumes of all containers that run on a pod's host.
-fn shared_volumes(pod: &ClusterPod) -> impl Iterator<Item = (&String, &SharedDirectory)> {
-    let mounts = (0..=pod.mains().start).flat_map(|index| &pod.container(index).mounts);
-    mounts.filter_map(|mount| Some((&mount.directory, mount.shared.as_ref()?)))
 }

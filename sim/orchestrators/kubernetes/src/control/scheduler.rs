@@ -1,8 +1,9 @@
 //! The scheduler: selects a node for a pod, or reports why none fits.
 //!
-//! As with kube-scheduler, a pod that fits no node stays Pending. Scoring approximates the default
-//! spreading (PodTopologySpread, then NodeResourcesBalancedAllocation): fewest pods of the same
-//! workload, then fewest pods, then node order.
+//! As with kube-scheduler, a pod that fits no node stays Pending. Scoring approximates the default plugins: a pod with
+//! an affinity to it (InterPodAffinity), then fewest pods of the same workload (PodTopologySpread), then fewest pods
+//! (NodeResourcesBalancedAllocation). kube-scheduler breaks ties randomly. Here node order does, so that a scenario
+//! can name nodes, except for the pods of CronJobs.
 //!
 //! Out of scope: preferences, priorities, user-defined taints.
 
@@ -12,8 +13,9 @@ use std::ops::Add;
 use itertools::Itertools;
 
 use super::pods::{ClusterPod, PodId};
+use super::random::RandomStream;
 use super::state::KubeState;
-use crate::plan::{AffinityTerm, ResourceRequests, SpreadConstraint};
+use crate::plan::{AffinityTerm, ResourceRequests, SpreadConstraint, WorkloadKind};
 
 /// The kubelet's `maxPods`.
 const PODS_MAX: usize = 110;
@@ -29,10 +31,15 @@ impl KubeState {
                 Some(reason) => *reasons.entry(reason).or_default() += 1,
             }
         }
+        if let WorkloadKind::CronJob(_) = self.owners[pod.owner].workload.kind {
+            let mut random = RandomStream::new(self.seed, &format!("node of {}", pod.uid));
+            fits.sort_by_cached_key(|_| random.next());
+        }
         let best = fits.into_iter().min_by_key(|&node| {
             let is_peer = |other: &&ClusterPod| other.owner == pod.owner && other.active();
             let peers = self.pods_on(node).filter(is_peer).count();
-            (peers, self.pods_on(node).count(), node)
+            let mut terms = self.pods_on(node).flat_map(|it| &it.template.placement.affinity);
+            (!terms.any(|term| term.matches_pod(pod)), peers, self.pods_on(node).count())
         });
         best.ok_or_else(|| {
             let reasons = reasons.iter();

@@ -24,10 +24,10 @@ impl PodTemplate {
     /// would otherwise hide their image's files.
     pub(super) fn init_runs_on_host(&self) -> bool {
         let differs = |mount: &PodMount| {
-            let mut mains = self.containers.iter().take(1).flat_map(local_mounts);
+            let mut mains = self.containers.iter().take(1).flat_map(|it| &it.mounts);
             mains.any(|main| main.volume == mount.volume && main.sub_path != mount.sub_path)
         };
-        !self.init.iter().filter(|init| !init.sidecar).flat_map(local_mounts).any(differs)
+        !self.init.iter().filter(|init| !init.sidecar).flat_map(|it| &it.mounts).any(differs)
     }
 
     /// Returns the sorted backing directories of the volumes that match a predicate. They outlive
@@ -119,7 +119,7 @@ impl PodTemplate {
     }
 
     /// Returns the containers that run on the pod's host, starting with the first main container.
-    fn on_host(&self) -> impl Iterator<Item = &PodContainer> {
+    pub(super) fn on_host(&self) -> impl Iterator<Item = &PodContainer> {
         let has_init = self.init_runs_on_host();
         let inits = self.init.iter().filter(move |init| has_init && !init.sidecar);
         self.containers.first().into_iter().chain(inits)

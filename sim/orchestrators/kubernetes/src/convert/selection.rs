@@ -9,9 +9,10 @@ use super::{references, storage, values};
 use crate::api::Typed;
 use crate::documents::{self, ManifestObject};
 use crate::field_path::FieldPath;
+use crate::hooks;
 use crate::plan::{
     CountOrPercent, DisruptionBudget, DisruptionLimit, KubePlan, KubeService, ServiceAddress,
-    TargetPort, WorkloadPlan,
+    TargetPort, WorkloadKind, WorkloadPlan,
 };
 
 pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<DisruptionBudget> {
@@ -62,7 +63,7 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
                 if selected(plan, namespace, labels).next().is_none() {
                     field.key("selector").warn("no pod has these labels");
                 }
-                check_budget(plan, object, &field);
+                check_budget(plan, object, objects, &field);
             }
             Typed::StatefulSet(set) => {
                 let name = set.spec.as_ref().map_or("", |spec| &spec.serviceName);
@@ -92,7 +93,12 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
 }
 
 /// Warns if the disruption controller cannot compute the number of pods that a budget expects.
-fn check_budget(plan: &KubePlan, object: &ManifestObject, field: &FieldPath<'_>) {
+fn check_budget(
+    plan: &KubePlan,
+    object: &ManifestObject,
+    objects: &[ManifestObject],
+    field: &FieldPath<'_>,
+) {
     let mut budgets = plan.budgets.iter();
     let budget = budgets.find(|it| it.name == object.name && it.namespace == object.namespace);
     let needs_scale = |it: &&DisruptionBudget| {
@@ -100,10 +106,14 @@ fn check_budget(plan: &KubePlan, object: &ManifestObject, field: &FieldPath<'_>)
     };
     let Some(budget) = budget.filter(needs_scale) else { return };
 
-    let mut workloads = selected(plan, &budget.namespace, &budget.selector);
-    if let Some(WorkloadPlan { kind, name, .. }) =
-        workloads.find(|it| it.kind.is_job()).map(|it| &**it)
-    {
+    let is_temporary = |workload: &WorkloadPlan| {
+        objects.iter().any(|it| it.origin() == workload.origin && hooks::is_temporary(&it.node))
+    };
+    let mut workloads = selected(plan, &budget.namespace, &budget.selector).map(|it| &**it);
+    let unscalable = workloads.find(|it| {
+        !it.kind.is_scalable() && !matches!(it.kind, WorkloadKind::Pod) && !is_temporary(it)
+    });
+    if let Some(WorkloadPlan { kind, name, .. }) = unscalable {
         let message = format!(
             "while a pod of the {} {name} exists, the budget blocks every eviction",
             kind.name()

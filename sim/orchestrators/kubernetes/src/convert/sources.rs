@@ -10,6 +10,7 @@ use squall_host::launch::MountedFile;
 use crate::api::Typed;
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
+use crate::hooks::{self, HookEvent};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ConfigSourceKind {
@@ -65,10 +66,10 @@ impl ConfigSource<'_> {
     }
 }
 
-/// All ConfigMaps and Secrets, by kind, namespace and name.
+/// All ConfigMaps and Secrets, by kind, namespace, name, and whether Helm deletes them after its hooks.
 #[derive(Debug)]
 pub(super) struct ConfigSources<'a> {
-    sources: BTreeMap<(ConfigSourceKind, &'a str, &'a str), ConfigSource<'a>>,
+    sources: BTreeMap<(ConfigSourceKind, &'a str, &'a str, bool), ConfigSource<'a>>,
     /// Whether a pod or a controller may create a missing Secret.
     may_create_secrets: bool,
     /// The namespaces and names of the ConfigMaps that were looked up, even if they are missing.
@@ -91,7 +92,15 @@ impl<'a> ConfigSources<'a> {
             };
             entries.extend(texts.iter().map(|(key, text)| (key.as_str(), text.as_str().into())));
             let source = ConfigSource { kind, object, entries };
-            sources.insert((kind, object.namespace.as_str(), object.name.as_str()), source);
+            sources.insert(
+                (
+                    kind,
+                    object.namespace.as_str(),
+                    object.name.as_str(),
+                    hooks::is_temporary(&object.node),
+                ),
+                source,
+            );
         }
         Self { sources, may_create_secrets, used_config_maps: RefCell::default() }
     }
@@ -100,19 +109,24 @@ impl<'a> ConfigSources<'a> {
         self.used_config_maps.borrow().clone()
     }
 
-    /// Looks up a ConfigMap or Secret. Reports an error if it is missing and not optional.
+    /// Looks up a ConfigMap or Secret for a workload. Reports an error if it is missing and not optional.
     pub(super) fn find<'s>(
         &'s self,
         kind: ConfigSourceKind,
-        namespace: &'s str,
+        workload: &'s ManifestObject,
         name: &'s str,
         optional: bool,
         field: &FieldPath<'_>,
     ) -> Option<&'s ConfigSource<'a>> {
+        let namespace = workload.namespace.as_str();
         if kind == ConfigSourceKind::ConfigMap {
             self.used_config_maps.borrow_mut().insert((namespace.to_owned(), name.to_owned()));
         }
-        let found = self.sources.get(&(kind, namespace, name));
+
+        // If a temporary hook has the name of another object, it is the one that exists before the installation.
+        let is_early = HookEvent::of(&workload.node) == Some(HookEvent::PreInstall);
+        let keys = [is_early, !is_early].map(|is_temporary| (kind, namespace, name, is_temporary));
+        let found = keys.iter().find_map(|key| self.sources.get(key));
         if found.is_none() && !optional {
             let message = format!("there is no {kind:?} `{name}` in the namespace {namespace}");
             if self.may_create_secrets && kind == ConfigSourceKind::Secret {
@@ -120,9 +134,9 @@ impl<'a> ConfigSources<'a> {
                 field.report_unmodeled(format!("{message}; {cause}"), "add it to the manifests");
                 return None;
             }
-            let elsewhere = self.sources.keys().find(|(k, _, n)| (*k, *n) == (kind, name));
+            let elsewhere = self.sources.keys().find(|(k, _, n, _)| (*k, *n) == (kind, name));
             let help = match elsewhere {
-                Some((_, other, _)) => format!("there is one in the namespace {other}"),
+                Some((_, other, ..)) => format!("there is one in the namespace {other}"),
                 None => "add it to the manifests, or set `optional: true`".to_owned(),
             };
             field.report_error_with(message, help);

@@ -54,6 +54,7 @@ pub(super) struct PodContext<'a> {
     pub(super) security: FieldPath<'a>,
     /// The container being converted, or `None` while converting the pod's volumes.
     pub(super) current: Option<&'a api::Container>,
+    object: &'a ManifestObject,
     /// See [`PodTemplate::required_objects`].
     required_objects: RefCell<BTreeSet<(&'static str, String)>>,
 }
@@ -73,6 +74,7 @@ impl<'a> PodContext<'a> {
             context,
             security: field.key("securityContext"),
             current: None,
+            object,
             required_objects: RefCell::default(),
         }
     }
@@ -107,7 +109,7 @@ impl<'a> PodContext<'a> {
         if !optional {
             self.require(kind.name(), name);
         }
-        self.context.sources.find(kind, self.namespace, name, optional, field)
+        self.context.sources.find(kind, self.object, name, optional, field)
     }
 
     /// Records that the pod does not start without an object.

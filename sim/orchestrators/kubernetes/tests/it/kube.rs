@@ -60,6 +60,18 @@ async fn only_ready_pods_are_service_endpoints() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn deletions_of_one_step_use_the_same_pod_numbers() {
+    let (kube, _) = up(web_plan(2, template("web"))).await;
+    let old = ready(&kube);
+
+    let deletions = ["web-1", "web-2"].map(|pod| kube.delete_pod(pod, None));
+    for deletion in deletions {
+        deletion.await.unwrap();
+    }
+    assert!(kube.pods().iter().all(|pod| !old.contains(&pod.name)), "{:?}", pod_statuses(&kube));
+}
+
+#[tokio::test(start_paused = true)]
 async fn deleted_pod_is_replaced_immediately_with_new_name() {
     let (kube, fake) = up(web_plan(1, template("web"))).await;
     sleep_ms(1000).await;

@@ -4,6 +4,7 @@
 mod api_requests;
 mod apiserver;
 mod common;
+mod hooks;
 mod kube;
 mod kube_nodes;
 mod kube_pods;

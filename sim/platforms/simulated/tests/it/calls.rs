@@ -98,7 +98,7 @@ fn shop(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
 }
 
 fn plan(test: &str, system: &str, steps: &str) -> ScenarioPlan {
-    let kind = if system == KUBERNETES { "kubernetes" } else { "compose" };
+    let kind = if system.contains("apiVersion") { "kubernetes" } else { "compose" };
     let scenario = format!(
         "scenario: test
 system: {{{kind}: [system.yaml], use: {{test/shop: shop, test/payments: payments}}}}
@@ -157,6 +157,18 @@ fn kill_of_the_peer_loses_the_response_and_restarts_only_the_callee() {
         };
         assert_eq!(hosts("listening")[replicas..], hosts("got /refund")[..], "{system}");
     }
+}
+
+#[test]
+fn failpoint_applies_to_pods_that_are_created_after_it_is_armed() {
+    // Only the second pod of `shop` calls, because the first is killed before its call is due.
+    let system = KUBERNETES.replace(
+        "    spec: {containers",
+        "    spec: {terminationGracePeriodSeconds: 1, containers",
+    );
+    let action = "reset: call}, {at: 1s, rollout_restart: [shop, payments]";
+    let record = run("calls-later-pods", &system, "before: request", action);
+    assert_eq!(log(&record), "/refund Err(ConnectionReset)|got /ship|/ship Ok(())");
 }
 
 #[test]

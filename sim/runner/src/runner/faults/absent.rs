@@ -6,10 +6,12 @@
 //! ineffective. Any other step that finds no process fails, and the run is inconclusive.
 
 use squall_chaos::ChaosPodPhase;
-use squall_record::{Event, Name, Pod, Pods, ProcessAction, RunRecord};
+use squall_record::{Event, Fault, Name, Pod, Pods, ProcessAction, RunRecord};
 
 use super::{Condition, FaultInjector};
 use crate::platform::PodHosts;
+
+const NO_CONTAINER: &str = "it had no container";
 
 impl FaultInjector<'_> {
     /// Returns true if all of a target's containers have started, and have not exited or been
@@ -35,6 +37,8 @@ impl FaultInjector<'_> {
             None
         } else if self.is_powered_off(target) {
             Some("its host was powered off")
+        } else if action == ProcessAction::Stop && self.pods_named(target).is_empty() {
+            Some(NO_CONTAINER)
         } else {
             let needs_running = matches!(action, ProcessAction::Pause | ProcessAction::Start);
             (needs_running && self.is_paused(target)).then_some("it was paused")
@@ -66,7 +70,9 @@ impl FaultInjector<'_> {
             Some("it had already exited with status 0")
         } else if !self.runner.scenario.allow_ineffective_faults {
             None
-        } else if all(is_restarting) {
+        } else if pods.is_empty() {
+            Some(NO_CONTAINER)
+        } else if all(is_restarting) || all(has_never_started) {
             Some("it was still starting")
         } else {
             all(has_exited).then_some("it had already exited")
@@ -79,8 +85,14 @@ fn has_finished(pod: &PodHosts, record: &RunRecord) -> bool {
         && !latest_first(pod, record).any(Event::ends_processes)
 }
 
+fn has_never_started(pod: &PodHosts, _: &RunRecord) -> bool {
+    pod.member.phase == ChaosPodPhase::Pending
+}
+
 fn has_exited(pod: &PodHosts, record: &RunRecord) -> bool {
-    since_start(pod, record).any(|event| matches!(event, Event::ContainerExited(_)))
+    since_start(pod, record).any(|event| {
+        matches!(event, Event::ContainerExited(_)) || event.fault() == Some(&Fault::PowerOff)
+    })
 }
 
 /// Returns true if the pod has exited and a step has requested its restart.

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use squall_check::verdict::{Check, Rules};
+use squall_check::verdict::Rules;
 use squall_container::hosts::HostId;
-use squall_record::{Event, Invariant, Property, PropertyKind, micros};
+use squall_record::{Event, PropertyKind, micros};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::timeline::{Timeline, TimelinePart};
 use squall_workload::generated::Stage;
@@ -135,7 +135,10 @@ impl ScenarioRun<'_> {
     }
 
     async fn finish_steps(&mut self) {
-        let deadline = Instant::now() + STEP_TIMEOUT;
+        let recovery = self.runner.scenario.recovery;
+        let limit = recovery.map_or(STEP_TIMEOUT, |it| it.within.0.max(STEP_TIMEOUT));
+        let limit = limit + self.runner.outline.grace_max;
+        let deadline = Instant::now() + limit;
         while !self.in_progress.is_empty() {
             tokio::select! {
                 biased;
@@ -145,22 +148,11 @@ impl ScenarioRun<'_> {
             }
         }
         for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
-            match self.faults.eviction_error(&what) {
-                Some(error) => {
-                    let detail = format!("`{what}` does not end: {error}");
-                    let property = Some(Property {
-                        kind: PropertyKind::Default,
-                        location: None,
-                        example: None,
-                    });
-                    self.run_errors.push(Invariant {
-                        property,
-                        ..Check::DrainCompletes.result(Some(false), detail)
-                    });
-                }
+            match recovery.and_then(|_| self.faults.blocked_drain(&what)) {
+                Some(failure) => self.run_errors.push(failure),
                 None => self.fail_step(
                     &what,
-                    &format!("the step was still running {STEP_TIMEOUT:?} after healing"),
+                    &format!("the step was still running {limit:?} after healing"),
                 ),
             }
         }
