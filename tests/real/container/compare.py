@@ -3,6 +3,8 @@
 
 Fails on a difference that `differences.txt` does not list, and on a listed one that no longer exists. Pods are
 compared with `pods.txt`. Needs `$SQUALL`, `docker-compose` and the image `debian:bookworm-slim`.
+
+With `--cluster`, it only checks that `pods.txt` holds on kubectl's current cluster.
 """
 
 import json
@@ -34,10 +36,14 @@ def main():
         (project / "bind/old/file").touch()
         run(project, "git", "init", "-q")
         probe = {"probe.sh": (HERE / "probe.sh").read_text()}
-        config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "probe"}, "data": probe}
+        metadata = {"name": "probe", "namespace": "probe"}
+        config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": probe}
         with open(project / "pods.yaml", "a") as manifest:
             manifest.write(f"---\n{json.dumps(config_map)}\n")
-        pods = simulate(project, "system: {kubernetes: pods.yaml}" + PHASES)
+        on_cluster = ["--on", "kubernetes"] if "--cluster" in sys.argv else []
+        pods = simulate(project, "system: {kubernetes: pods.yaml}" + PHASES, *on_cluster)
+        if on_cluster:
+            return "\n".join(compare_pods(pods)) or 0
         simulated = simulate(project, "system: {compose: compose.yaml}" + PHASES + LIFECYCLE)
         real = run_on_docker(project)  # last, because it modifies the bind mount
     problems = [*compare_services(real, simulated), *compare_pods(pods)]
@@ -56,15 +62,15 @@ def compare_services(real, simulated):
             yield f"{pattern}: no longer differs; remove it from differences.txt"
 
 
-def compare_pods(simulated):
+def compare_pods(observed):
     for pod, key, value in (line.split(" ", 2) for line in lines("pods.txt")):
-        if (found := simulated.get(f"{pod}/{key}")) != value:
-            yield f"{pod}/{key}: documented {value!r}, Squall {found!r}"
+        if (found := observed.get(f"{pod}/{key}")) != value:
+            yield f"{pod}/{key}: expected {value!r}, observed {found!r}"
 
 
-def simulate(project, scenario):
+def simulate(project, scenario, *options):
     (project / "scenario.yaml").write_text(f"scenario: probe\n{scenario}")
-    result = run(project, os.environ["SQUALL"], "run", "scenario.yaml", "--pull", "never", "--logs", check=False)
+    result = run(project, os.environ["SQUALL"], "run", "scenario.yaml", "--pull", "never", "--logs", *options, check=False)
     return observations(result.stderr) or sys.exit(result.stdout + result.stderr)
 
 
@@ -96,7 +102,7 @@ def run_on_docker(project):
 
 def observations(log):
     """Returns the values in a log of Compose or Squall, by `SERVICE/KEY`."""
-    line = r"^(?: *[\d.]+ s )?(?:probe-)?(?!root )([a-z]+)(?:-1)? +\| (?!squall:)(\S+)(.*)$"
+    line = r"^(?: *[\d.]+ s )?(?:probe-)?(?!root )([a-z]+)(?:-1|/main)? +\| (?!squall:)(\S+)(.*)$"
     return {f"{service}/{key}": value.strip() for service, key, value in re.findall(line, log, re.MULTILINE)}
 
 

@@ -1,7 +1,7 @@
 # `compare.py` adds the ConfigMap `probe`.
 apiVersion: v1
 kind: Pod
-metadata: {name: plain}
+metadata: {name: plain, namespace: probe}
 spec:
   volumes: [{name: probe, configMap: {name: probe}}]
   containers:
@@ -12,7 +12,7 @@ spec:
 ---
 apiVersion: v1
 kind: Pod
-metadata: {name: configured}
+metadata: {name: configured, namespace: probe}
 spec:
   hostname: configured
   subdomain: peers
@@ -28,3 +28,17 @@ spec:
       stdin: true
       securityContext: {readOnlyRootFilesystem: true, capabilities: {drop: [ALL], add: [NET_BIND_SERVICE]}}
       volumeMounts: [{name: probe, mountPath: /probe}, {name: shm, mountPath: /dev/shm}]
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: second, namespace: probe}
+spec:
+  hostname: second
+  subdomain: peers
+  volumes: [{name: probe, configMap: {name: probe}}]
+  containers:
+    - {name: first, image: 'debian:bookworm-slim', command: [sleep, infinity]}
+    - name: main
+      image: debian:bookworm-slim
+      command: [bash, /probe/probe.sh]
+      volumeMounts: [{name: probe, mountPath: /probe}]

@@ -515,6 +515,22 @@ pub(super) const CHECKS: &[Check] = &[
         command: "unset SQUALL_ENGINES SQUALL_PULL; tests/real/cluster-systems.sh",
     },
     Check {
+        name: "cluster-rules",
+        summary: "Pods, budgets, rollouts and Helm hooks behave as on a local cluster",
+        tier: Tier::Release,
+        needs: &[&[SQUALL, HELM, PYTHON, YAML], CLUSTER, DOCKER],
+        timeout: Duration::from_hours(1),
+        command: "
+            unset SQUALL_ENGINES SQUALL_PULL
+            docker image inspect python:3.11-slim >/dev/null || docker pull python:3.11-slim ||
+                tests/real/images/make-images python:3.11-slim
+            docker image inspect debian:bookworm-slim >/dev/null || docker pull debian:bookworm-slim
+            export KUBECONFIG=/var/lib/squall-cluster/kubeconfig
+            [ -e $KUBECONFIG ] || { trap 'xtask/cluster.sh down' EXIT; xtask/cluster.sh up; }
+            tests/real/container/compare.py --cluster
+            tests/real/cluster-rules/run.py",
+    },
+    Check {
         name: "arm64",
         summary: "Trace hashes, guests and tests on arm64, under QEMU",
         tier: Tier::Release,
@@ -553,6 +569,7 @@ const GO: Need = Debian("go", "golang-go");
 const HAPROXY: Need = Debian("haproxy", "haproxy");
 const IP: Need = Debian("ip", "iproute2");
 const JDK: Need = Debian("javac", "default-jdk-headless");
+const HELM: Need = Conda("helm", "kubernetes-helm");
 const KUBECTL: Need = Conda("kubectl", "kubernetes-client=1.34");
 const MONGODB: Need = Conda("mongod", "mongodb");
 const NFT: Need = Debian("nft", "nftables");
@@ -653,7 +670,7 @@ const SLOW_TEST_PROGRAMS: &[Need] = &[
     Python("fastapi", "python3-fastapi"),
     Python("kubernetes", "python3-kubernetes"),
     Python("uvicorn", "python3-uvicorn"),
-    Conda("helm", "kubernetes-helm"),
+    HELM,
     Conda("k6", "k6"),
     Conda("kustomize", "kustomize"),
     Conda("traefik", "traefik"),
