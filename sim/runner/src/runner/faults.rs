@@ -473,8 +473,9 @@ impl<'a> FaultInjector<'a> {
             let done = self.runner.system.act(service, process);
             // A container that was killed or restarted in the meantime is no longer paused, and a deleted
             // pod may have no replacement yet.
-            let may_be_over =
-                undo && (process == ProcessAction::Unpause || self.pods_named(service).is_empty());
+            let may_be_absent = self.runner.scenario.allow_ineffective_faults
+                && self.pods_named(service).is_empty();
+            let may_be_over = undo && (process == ProcessAction::Unpause || may_be_absent);
             let done = if may_be_over { done.map(|done| done.or(Ok(()))).boxed() } else { done };
             steps.push((what, done));
         }

@@ -90,9 +90,8 @@ fn has_never_started(pod: &PodHosts, _: &RunRecord) -> bool {
 }
 
 fn has_exited(pod: &PodHosts, record: &RunRecord) -> bool {
-    since_start(pod, record).any(|event| {
-        matches!(event, Event::ContainerExited(_)) || event.fault() == Some(&Fault::PowerOff)
-    })
+    since_start(pod, record)
+        .any(|event| matches!(event, Event::ContainerExited(_)) || event.is(Fault::PowerOff))
 }
 
 /// Returns true if the pod has exited and a step has requested its restart.

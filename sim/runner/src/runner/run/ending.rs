@@ -17,6 +17,9 @@ use crate::runner::commands::RunStage;
 
 const DEPENDENCY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The longest grace period for which healing waits. The simulator limits the virtual time of a run.
+const GRACE_MAX: Duration = Duration::from_secs(900);
+
 /// The scope of an ending.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ending {
@@ -137,7 +140,7 @@ impl ScenarioRun<'_> {
     async fn finish_steps(&mut self) {
         let recovery = self.runner.scenario.recovery;
         let limit = recovery.map_or(STEP_TIMEOUT, |it| it.within.0.max(STEP_TIMEOUT));
-        let limit = limit + self.runner.outline.grace_max;
+        let limit = limit + self.runner.outline.grace_max.min(GRACE_MAX);
         let deadline = Instant::now() + limit;
         while !self.in_progress.is_empty() {
             tokio::select! {
