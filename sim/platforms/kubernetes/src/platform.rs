@@ -739,7 +739,13 @@ impl SystemUnderTest for ClusterPlatform {
 
     fn wait_for_rollout(&self, target: &str) -> SystemFuture {
         let (platform, target) = (self.clone(), target.to_owned());
-        Box::pin(async move { platform.wait_for_workload(platform.workload(&target)?).await })
+        Box::pin(async move {
+            // Until the steps at the start of the phase have run, the previous rollout is complete.
+            sleep(POLL_INTERVAL).await;
+            drop(platform.0.command_lock.lock().await);
+
+            platform.wait_for_workload(platform.workload(&target)?).await
+        })
     }
 
     fn on_power_lost(&self, node: &str) {
