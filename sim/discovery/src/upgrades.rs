@@ -13,7 +13,7 @@ use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_fault::{CURRENT_VERSION, Deployment};
 use squall_kubernetes::plan::WorkloadPlan;
 use squall_record::untrusted::list_names;
-use squall_record::{HttpResult, Outcome, RequestRecord, RunRecord, Verdict};
+use squall_record::{Failure, HttpResult, RequestRecord, RunRecord, Verdict};
 use squall_scenario::file::{
     EVENT_CONTAINER, Failpoint, FailpointEvent, KubectlVerb, LoadChange, PhaseLength,
     ProcessAction, ScenarioClient, ScenarioPhase, ScenarioStep, StepAction, SyscallPattern,
@@ -53,7 +53,7 @@ pub struct TrialResults {
     is_complete: bool,
     /// Whether a request failed in that phase.
     has_errors: bool,
-    /// The clients whose requests the version does not offer, each with one of those requests.
+    /// The clients whose requests the version rejects, each with one of those requests.
     failed_clients: BTreeMap<String, String>,
 }
 
@@ -314,12 +314,13 @@ impl TrialResults {
     }
 }
 
-/// Returns true for the result of a request that a release has removed or changed. A server error is a defect instead.
+/// Returns true for the result of a request that a release has removed or changed. Server errors are excluded,
+/// because they indicate a defect.
 fn is_rejected(result: HttpResult) -> bool {
     match result {
         HttpResult::Status(status) => status < 500,
-        HttpResult::Failure(_) => result.classify() == Outcome::Failed,
-        HttpResult::Reported(_) => true,
+        HttpResult::Failure(Failure::Refused | Failure::NoSuchName | Failure::Unreachable) => true,
+        HttpResult::Failure(_) | HttpResult::Reported(_) => false,
     }
 }
 
@@ -404,7 +405,16 @@ fn apply(at: Duration, version: &str, services: &[String]) -> ScenarioStep {
 
 #[cfg(test)]
 mod tests {
+    use squall_record::Outcome;
+
     use super::*;
+
+    #[test]
+    fn overloaded_client_and_failed_operation_are_not_removed_requests() {
+        assert!(is_rejected(HttpResult::Failure(Failure::Refused)));
+        assert!(!is_rejected(HttpResult::Failure(Failure::Overload)));
+        assert!(!is_rejected(HttpResult::Reported(Outcome::Failed)));
+    }
 
     #[test]
     fn only_idle_readers_start_in_the_last_phase() {
