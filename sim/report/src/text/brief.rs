@@ -10,7 +10,7 @@ use std::time::Duration;
 use squall_record::sweep::{FindingStatus, TrackedFinding};
 use squall_record::untrusted::{list_names, one_line, printable};
 use squall_record::{
-    Access, Experiment, ExperimentSet, Replay, RunRecord, Signature, Summary, Verdict,
+    Access, Experiment, ExperimentSet, PlatformKind, Replay, RunRecord, Signature, Summary, Verdict,
 };
 
 use super::{BAD, OPEN, PLAIN, STRONG, TextReport, TextTable, mark, title, verdict_style};
@@ -33,6 +33,11 @@ impl<W: Write> TextReport<W> {
         let summary = &record.summary;
         let title = printable(&title(&summary.scenario, summary.platform));
         writeln!(self.out, "{STRONG}{title}{STRONG:#}, seed {}", summary.seed)?;
+        // Only the simulation has `experiments_head`, which names the requests that are not sent.
+        if summary.platform != PlatformKind::Simulation && !summary.experiments.is_empty() {
+            let mut lines = first_paragraph(record.origin.description.as_deref());
+            lines.try_for_each(|line| self.out.write_paragraph(&line))?;
+        }
 
         let mut outcomes = TextTable::new();
         for (name, outcome) in phases::outcomes(record) {
@@ -80,11 +85,7 @@ impl<W: Write> TextReport<W> {
         containers: usize,
         description: Option<&str>,
     ) -> io::Result<()> {
-        let mut lines = description
-            .unwrap_or_default()
-            .lines()
-            .take_while(|line| !line.is_empty())
-            .map(printable);
+        let mut lines = first_paragraph(description);
         let name = printable(name);
         let first = lines.next().unwrap_or_default();
         let head =
@@ -303,4 +304,8 @@ fn untested(record: &RunRecord) -> Option<String> {
 
 fn plural(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn first_paragraph(description: Option<&str>) -> impl Iterator<Item = String> {
+    description.unwrap_or_default().lines().take_while(|line| !line.is_empty()).map(printable)
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use squall_record::{
-    Event, Expectation, Failure, Fault, HttpResult, IgnoredSetting, Invariant, KubectlVerb,
-    Latency, Phase, ProcessAction, RequestRecord, RunRecord, Summary, THE_SYSTEM_STARTS,
-    TimedEvent, Verdict,
+    Event, Expectation, Experiment, Failure, Fault, HttpResult, IgnoredSetting, Invariant,
+    KubectlVerb, Latency, Phase, PlatformKind, ProcessAction, RequestRecord, RunRecord, Summary,
+    THE_SYSTEM_STARTS, TimedEvent, Verdict,
 };
 use squall_report::text::{TextReport, Verbosity};
 
@@ -233,4 +233,15 @@ fn json_report_is_one_object_with_verdict() {
     assert_eq!(json["phases"][0]["by_status"]["timeout"], 1);
     assert_eq!(json["phases"][1]["latency_ms"], serde_json::Value::Null);
     assert!(text.ends_with('\n'));
+}
+
+#[test]
+fn experiments_on_a_real_platform_name_the_requests_that_are_not_sent() {
+    let mut record = record();
+    record.summary.platform = PlatformKind::Docker;
+    record.summary.experiments.push(Experiment { name: "upgrade".into(), ..Default::default() });
+    record.origin.description = Some("Reads with GET /.\nNot sent: GET /old.\n\nDetails.".into());
+
+    let text = written(|out| TextReport::new(out).results(&record));
+    assert!(text.contains("Not sent: GET /old.") && !text.contains("Details."), "{text}");
 }
