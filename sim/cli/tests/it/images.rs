@@ -365,6 +365,35 @@ fn shared_volumes_are_initialized_as_on_docker() {
     assert_contains(&(log + &text), &["| /spool/* /data/* /app/*", "owner=0"]);
 }
 
+/// A Compose file in which `writer` mounts a directory and the subdirectory that `reader` lists.
+const NESTED: &str = "services:
+  reader:
+    image: acme/web:1
+    entrypoint: [sh, -c, 'sleep 2; echo /static/*; exec sleep 99']
+    volumes: ['./code/static:/static:ro']
+    healthcheck: {disable: true}
+  writer:
+    image: acme/web:1
+    user: root
+    entrypoint: [sh, -c, 'touch /app/static/new; exec sleep 99']
+    volumes: ['./code:/app', './code/static:/app/static']
+    healthcheck: {disable: true}
+";
+
+#[test]
+#[needs(GUESTS, BUSYBOX)]
+fn subdirectory_of_a_bind_mount_is_shared_if_both_containers_mount_it() {
+    let directory = project("nested-binds");
+    let scenario = "scenario: x\nsystem: {compose: docker-compose.yml, images: [web.tar]}\n\
+        phases: [{phase: all, for: 3s}]";
+    write(&directory, "scenario.yaml", scenario);
+    write(&directory, "code/static/old", "");
+    write(&directory, "docker-compose.yml", NESTED);
+
+    let (text, log) = run(&directory, "", "run scenario.yaml --logs");
+    assert_contains(&(log + &text), &["| /static/new /static/old"]);
+}
+
 #[test]
 #[needs(GUESTS, BUSYBOX)]
 fn containers_share_a_directory_of_the_project() {

@@ -353,7 +353,8 @@ fn note_nested_binds(services: &[ServicePlan], notes: &PlanningNotes) {
             };
             if let Some(other) = real().find(mounts_parent) {
                 let what = format!(
-                    "volumes: {target} is not shared with {}, which mounts a parent directory",
+                    "volumes: {target} is not shared with {}, which mounts a parent directory \
+                     (to share it, mount it in both)",
                     other.name
                 );
                 notes.note_ignored(&service.origin, what);
