@@ -18,7 +18,7 @@
 //! thread-local generators after any fork, so a run would depend on the rest of the process.
 //!
 //! mimalloc seeds a thread with `syscall(SYS_getrandom)` and `GRND_NONBLOCK`, at a time that depends on the allocations
-//! of the whole process. No such call advances the generator, so consecutive calls return the same bytes.
+//! of the whole process. These calls do not advance the generator, so consecutive calls return the same bytes.
 //!
 //! Interposition cannot cover clocks read from the CPU (`rdtsc`) or blocking locks (the watchdog
 //! detects those).
