@@ -323,6 +323,12 @@ fn bind_mount_of_a_subdirectory_is_reported_as_not_shared() {
         "services: {a: {image: a, volumes: ['.:/app']}, b: {image: b, volumes: ['./logs:/logs']}}";
     let project = Project::new("manifests-nested", &[("compose.yaml", compose), ("logs/a", "")]);
     project.check("validate .", 0, "/logs is not shared with a");
-    project.write("compose.yaml", &compose.replace("/app", "/app:ro"));
-    assert!(!project.check("validate .", 0, "").contains("not shared"));
+
+    for (mounts, has_note) in
+        [("/app:ro", false), ("/app', './logs:/app/logs", false), ("/app', './logs:/logs", true)]
+    {
+        project.write("compose.yaml", &compose.replace("/app", mounts));
+        let text = project.check("validate .", 0, "");
+        assert_eq!(text.contains("/app/logs"), has_note, "{text}");
+    }
 }

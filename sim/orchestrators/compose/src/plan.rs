@@ -26,6 +26,7 @@ mod versions;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Deref;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ipnet::Ipv4Net;
@@ -345,22 +346,30 @@ fn note_nested_binds(services: &[ServicePlan], notes: &PlanningNotes) {
     let real = || services.iter().filter(|service| service.implementation.is_real());
     for service in real() {
         for (target, source) in service.launch.binds.iter().filter(|(_, source)| source.is_dir()) {
-            let mounts_parent = |other: &&ServicePlan| {
-                let ProcessSpec { binds, read_only_mounts, .. } = &other.launch;
-                let mut writable = binds.iter().filter(|(at, _)| !read_only_mounts.contains(at));
-                binds.values().all(|path| path != source)
-                    && writable.any(|(_, path)| source.starts_with(path))
-            };
-            if let Some(other) = real().find(mounts_parent) {
+            let mut others = real().filter(|other| other.name != service.name);
+            if let Some((other, path)) = others.find_map(|it| Some((it, nested_path(it, source)?)))
+            {
                 let what = format!(
-                    "volumes: {target} is not shared with {}, which mounts a parent directory \
-                     (to share it, mount it in both)",
-                    other.name
+                    "volumes: {target} is not shared with {name}, which mounts a parent directory \
+                     (to share it, also mount it at {} in {name})",
+                    path.display(),
+                    name = other.name
                 );
                 notes.note_ignored(&service.origin, what);
             }
         }
     }
+}
+
+/// Returns the path of `source` inside a writable bind mount of `service`, unless that path is a mount point.
+fn nested_path(service: &ServicePlan, source: &Path) -> Option<PathBuf> {
+    let ProcessSpec { binds, read_only_mounts, .. } = &service.launch;
+    let writable = binds.iter().filter(|(target, _)| !read_only_mounts.contains(target));
+    let mut paths =
+        writable.filter(|(_, parent)| *parent != source).filter_map(|(target, parent)| {
+            Some(Path::new(target).join(source.strip_prefix(parent).ok()?))
+        });
+    paths.find(|path| service.mounts.iter().all(|mount| Path::new(&mount.value.target) != path))
 }
 
 impl ComposePlan {
