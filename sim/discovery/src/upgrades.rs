@@ -314,14 +314,14 @@ impl TrialResults {
     }
 }
 
-/// Returns true for the result of a request that a release has removed or changed. Server errors are excluded,
-/// because they indicate a defect.
+/// Returns true if a result indicates that a release has removed or changed the request: a client error status, or a
+/// failure to connect. Any other error may be a defect.
 fn is_rejected(result: HttpResult) -> bool {
-    match result {
-        HttpResult::Status(status) => status < 500,
-        HttpResult::Failure(Failure::Refused | Failure::NoSuchName | Failure::Unreachable) => true,
-        HttpResult::Failure(_) | HttpResult::Reported(_) => false,
-    }
+    matches!(
+        result,
+        HttpResult::Status(..500)
+            | HttpResult::Failure(Failure::Refused | Failure::NoSuchName | Failure::Unreachable)
+    )
 }
 
 /// Returns a plan with `phases` in place of its deployment.
@@ -410,7 +410,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overloaded_client_and_failed_operation_are_not_removed_requests() {
+    fn client_overload_and_reported_failures_are_not_rejections() {
         assert!(is_rejected(HttpResult::Failure(Failure::Refused)));
         assert!(!is_rejected(HttpResult::Failure(Failure::Overload)));
         assert!(!is_rejected(HttpResult::Reported(Outcome::Failed)));
