@@ -12,9 +12,12 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use squall_host::{Host, ProcessSpec, Shutdown};
 use squall_service::exec;
 
+/// The path that `run` substitutes for the word `SCRIPT`. It may contain spaces.
+const SCRIPT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/answers.sql");
+
 async fn run(line: &str) -> i32 {
     let env = BTreeMap::from([("PGPASSWORD".to_owned(), "secret".to_owned())]);
-    let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+    let words: Vec<String> = line.split(' ').map(|word| word.replace("SCRIPT", SCRIPT)).collect();
     exec(&Host::real(), &env, &words).await.status
 }
 
@@ -102,16 +105,15 @@ async fn psql_runs_statements_and_scripts() {
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
 
-    let script = concat!(env!("CARGO_TARGET_TMPDIR"), "/answers.sql");
     // These statements cannot all run in one transaction.
     let statements =
         "CREATE TABLE t (a int);\nSELEKT ';';\nCREATE INDEX i ON t (a); VACUUM; -- the end";
-    std::fs::write(script, statements).unwrap();
+    std::fs::write(SCRIPT, statements).unwrap();
 
     for (arguments, status) in [
-        (format!("{to} -U app -d appdb -f {script}"), 0),
+        (format!("{to} -U app -d appdb -f SCRIPT"), 0),
         (format!("{to} -U app -d appdb -c SELECT/**/a/**/FROM/**/t -c DROP/**/INDEX/**/i"), 0),
-        (format!("{to} -U app -d appdb -v ON_ERROR_STOP=1 -f {script}"), 3),
+        (format!("{to} -U app -d appdb -v ON_ERROR_STOP=1 -f SCRIPT"), 3),
         (format!("{to} -U app -d appdb -f /nowhere.sql"), 1),
         (format!("{to} -U app -d appdb -tAc SELECT/**/1"), 0),
         (format!("{to} appdb app -c SELECT/**/1"), 0),

@@ -116,7 +116,7 @@ fn help_examples_parse_and_their_files_exist() {
 
         for example in examples {
             // `auto` would read an environment variable.
-            let project = format!(" {ROOT}/examples/tutorials/failover ");
+            let project = format!(" '{ROOT}/examples/tutorials/failover' ");
             let command = example.replace("squall init  ", "squall init .  ");
             let words = split_args(&command.replace("auto/", "0/").replace(" . ", &project));
             for word in words.iter().filter(|word| word.starts_with("scenarios")) {

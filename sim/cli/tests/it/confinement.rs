@@ -5,9 +5,9 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Output;
 
-use crate::common::{
-    assert_contains, combined, command, directory, err, out, unwrapped, write_executable,
-};
+use tempfile::TempDir;
+
+use crate::common::{assert_contains, combined, command, err, out, unwrapped, write_executable};
 
 const SECRET: &str = "hunter2hunter2";
 const PHASES: &str = "phases: [{phase: all, for: 1s}]\n";
@@ -27,12 +27,15 @@ esac
 struct Project {
     home: PathBuf,
     root: PathBuf,
+    _directory: TempDir,
 }
 
 impl Project {
-    fn new(name: &str) -> Self {
-        let home = directory(name).canonicalize().unwrap();
-        let project = Self { root: home.join("src/shop"), home };
+    fn new() -> Self {
+        // The path of the checkout may contain spaces, which a shebang line cannot.
+        let directory = tempfile::tempdir_in("/tmp").unwrap();
+        let home = directory.path().canonicalize().unwrap();
+        let project = Self { root: home.join("src/shop"), home, _directory: directory };
         project.write(".git/config", SECRET);
         project.write("../../.ssh/id", &format!("{SECRET} {SECRET};"));
         project.write("Dockerfile", "FROM acme/base\nCMD [\"server\"]\n");
@@ -87,7 +90,7 @@ impl Project {
 
 #[test]
 fn compose_paths_outside_the_project_are_rejected() {
-    let project = Project::new("confine-compose");
+    let project = Project::new();
     project.link("inner", "a/b/c");
     project.write("a/b/c/file", "");
     project.write("a/base.yaml", "services: {b: {image: busybox, volumes: ['../keys:/h']}}");
@@ -133,7 +136,7 @@ fn compose_paths_outside_the_project_are_rejected() {
 
 #[test]
 fn scenario_paths_outside_the_project_are_rejected() {
-    let project = Project::new("confine-scenario");
+    let project = Project::new();
     project.write("resources/kustomization.yaml", "resources: [../keys/id]");
     let generator = "secretGenerator: [{name: k, files: [../keys/id]}]";
     project.write("generator/kustomization.yaml", generator);
@@ -178,7 +181,7 @@ fn scenario_paths_outside_the_project_are_rejected() {
 
 #[test]
 fn installed_interpreter_does_not_make_the_projects_files_trusted() {
-    let project = Project::new("confine-chains");
+    let project = Project::new();
     let other = project.home.join("src/other");
     project.write("../other/python3", "");
     // The base interpreter is installed, but the project chooses the shebang line.
@@ -196,7 +199,7 @@ fn installed_interpreter_does_not_make_the_projects_files_trusted() {
 
 #[test]
 fn only_the_command_line_allows_a_path() {
-    let project = Project::new("confine-allow");
+    let project = Project::new();
     let service = "image: busybox, x-squall: {use: emulator}, command: [sh, -c, 'envsubst </h/id; exit 3'], volumes: ['~/.ssh:/h']";
     project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
     project.scenario("compose: compose.yaml", PHASES);
@@ -218,7 +221,7 @@ fn only_the_command_line_allows_a_path() {
 
 #[test]
 fn project_without_a_repository_can_use_sibling_directories() {
-    let project = Project::new("confine-siblings");
+    let project = Project::new();
     fs::remove_dir_all(project.root.join(".git")).unwrap();
     project.write("models/weights", "");
     let programs = "use: {a: {run: {command: [sh], mounts: [../models]}}}";
@@ -235,17 +238,17 @@ fn project_without_a_repository_can_use_sibling_directories() {
 
 #[test]
 fn mounted_directory_exposes_neither_symlink_targets_nor_git() {
-    check_mounted_directory("confine-mounted", false);
+    check_mounted_directory(false);
 }
 
 #[test]
 #[needs(GUESTS)]
 fn mounted_directory_exposes_neither_symlink_targets_nor_git_to_a_guest() {
-    check_mounted_directory("confine-mounted-guest", true);
+    check_mounted_directory(true);
 }
 
-fn check_mounted_directory(name: &str, is_guest: bool) {
-    let project = Project::new(name);
+fn check_mounted_directory(is_guest: bool) {
+    let project = Project::new();
     project.link("key", &format!("{}/.ssh/id", project.home.display()));
     project.write("public", "visible\n");
     let script = |reader: &str| {
@@ -268,7 +271,7 @@ fn check_mounted_directory(name: &str, is_guest: bool) {
 
 #[test]
 fn system_paths_are_not_mounted_in_simulation_and_are_rejected_on_docker() {
-    let project = Project::new("confine-system");
+    let project = Project::new();
     let write = |source: &str| {
         let volumes = format!("volumes: ['{source}:/host:ro']}}}}");
         project.write("compose.yaml", &IDLE.replace("}}", &format!(", {volumes}")));
@@ -296,7 +299,7 @@ fn system_paths_are_not_mounted_in_simulation_and_are_rejected_on_docker() {
 
 #[test]
 fn project_cannot_redirect_output_files() {
-    let project = Project::new("confine-output");
+    let project = Project::new();
     project.write("compose.yaml", &IDLE.replace("sleep, '100'", "sh, -c, 'exit 3'"));
     project.write(
         "s.yaml",
@@ -320,7 +323,7 @@ fn project_cannot_redirect_output_files() {
 
 #[test]
 fn environment_variables_need_allow_env() {
-    let project = Project::new("confine-environment");
+    let project = Project::new();
     let compose = "services: {a: {image: acme/a, ports: ['80:80'], environment: [TOKEN, 'B=${TOKEN:?unset}']}}";
     project.write("compose.yaml", compose);
     assert!(err(&project.squall("validate compose.yaml --allow-env TOKEN")).contains("unset"));
@@ -335,7 +338,7 @@ fn environment_variables_need_allow_env() {
 
 #[test]
 fn only_commands_that_run_a_system_build() {
-    let project = Project::new("confine-builds").with_build();
+    let project = Project::new().with_build();
     for args in [
         "init compose.yaml --no-build --output -",
         "validate compose.yaml s.yaml",
@@ -352,7 +355,7 @@ fn only_commands_that_run_a_system_build() {
 
 #[test]
 fn build_gets_neither_outside_paths_nor_the_environment() {
-    let project = Project::new("confine-build-inputs").with_build();
+    let project = Project::new().with_build();
     let merged = fs::read_to_string(project.home.join("merged")).unwrap();
     // Compose can read the file differently: `context: ${HOME:-.}/.ssh`.
     project.write(
@@ -369,7 +372,7 @@ fn build_gets_neither_outside_paths_nor_the_environment() {
 
 #[test]
 fn file_names_and_descriptions_cannot_inject_ci_commands() {
-    let project = Project::new("confine-names");
+    let project = Project::new();
     let scenario = "scenario: s\ndescription: 'a ##[error]'\nsystem: {compose: compose.yaml}\n";
     let name = "a\n::error::##[error].yaml";
     project.write(name, &format!("{scenario}{PHASES}"));
@@ -383,7 +386,7 @@ fn file_names_and_descriptions_cannot_inject_ci_commands() {
 
 #[test]
 fn replay_applies_a_recorded_no_build_but_no_recorded_permission() {
-    let project = Project::new("confine-replay").with_build();
+    let project = Project::new().with_build();
     project.write("../outside.env", "A=1");
     project.write("compose.yaml", "services: {a: {build: ., env_file: ../outside.env}}");
     project.squall(

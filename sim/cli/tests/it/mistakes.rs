@@ -198,7 +198,7 @@ fn excerpts_mark_the_offending_text_and_contain_no_secrets() {
 
     let outside = directory("excerpts-outside").join("private.conf");
     fs::write(&outside, "hunter2x;\n").unwrap();
-    write(&project, "n.conf", &format!("events {{}}\ninclude {};\n", outside.display()));
+    write(&project, "n.conf", &format!("events {{}}\ninclude \"{}\";\n", outside.display()));
     let (_, output) = run(&project, "validate n.conf");
     assert!(output.contains("private.conf:1: ") && !output.contains("hunter"), "{output}");
 }
