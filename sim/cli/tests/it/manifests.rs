@@ -319,16 +319,20 @@ data: {password: {{ if and $old .Values.reuse }}{{ $old.password }}{{ else }}{{ 
 
 #[test]
 fn bind_mount_of_a_subdirectory_is_reported_as_not_shared() {
-    let compose =
-        "services: {a: {image: a, volumes: ['.:/app']}, b: {image: b, volumes: ['./logs:/logs']}}";
-    let project = Project::new("manifests-nested", &[("compose.yaml", compose), ("logs/a", "")]);
-    project.check("validate .", 0, "/logs is not shared with a");
+    let project = Project::new("manifests-nested", &[("data/logs/a", "")]);
+    let note = "/logs is not shared with /app/data/logs in a";
 
-    for (mounts, has_note) in
-        [("/app:ro", false), ("/app', './logs:/app/logs", false), ("/app', './logs:/logs", true)]
-    {
-        project.write("compose.yaml", &compose.replace("/app", mounts));
-        let text = project.check("validate .", 0, "");
-        assert_eq!(text.contains("/app/logs"), has_note, "{text}");
+    for (a, b, has_note) in [
+        (".:/app", "./data/logs:/logs", true),
+        (".:/app, ./data/logs:/logs", "./data/logs:/logs", true),
+        (".:/app, ./data/logs:/app/data/logs", "./data/logs:/logs", false),
+        (".:/app, /app/data", "./data/logs:/logs", false),
+        (".:/app:ro", "./data/logs:/logs", false),
+        (".:/app, ./data/logs:/logs", "", false),
+    ] {
+        let services = format!("a: {{image: a, volumes: [{a}]}}, b: {{image: b, volumes: [{b}]}}");
+        project.write("compose.yaml", &format!("services: {{{services}}}"));
+        let text = project.check("validate .", 0, if has_note { note } else { "" });
+        assert_eq!(text.contains("not shared"), has_note, "{text}");
     }
 }

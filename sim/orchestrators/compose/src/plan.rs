@@ -13,6 +13,7 @@ mod guest;
 mod hooks;
 mod local_image;
 mod mounts;
+mod nested_binds;
 mod order;
 mod program;
 mod service;
@@ -26,7 +27,6 @@ mod versions;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Deref;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ipnet::Ipv4Net;
@@ -249,7 +249,7 @@ fn plan_after(
     let mut services = services::plan_services(project, context, &notes);
     versions::compare(earlier, project, &mut services, &notes);
     note_unshared_volumes(&services, &notes);
-    note_nested_binds(&services, &notes);
+    nested_binds::note_unshared(&services, &notes);
     // Address and name checks would be misleading if a service failed to plan.
     notes.check()?;
 
@@ -339,37 +339,6 @@ fn note_unshared_volumes(services: &[ServicePlan], notes: &PlanningNotes) {
             }
         }
     }
-}
-
-/// Adds a note for each bind-mounted directory whose parent another real program can write to.
-fn note_nested_binds(services: &[ServicePlan], notes: &PlanningNotes) {
-    let real = || services.iter().filter(|service| service.implementation.is_real());
-    for service in real() {
-        for (target, source) in service.launch.binds.iter().filter(|(_, source)| source.is_dir()) {
-            let mut others = real().filter(|other| other.name != service.name);
-            if let Some((other, path)) = others.find_map(|it| Some((it, nested_path(it, source)?)))
-            {
-                let what = format!(
-                    "volumes: {target} is not shared with {name}, which mounts a parent directory \
-                     (to share it, also mount it at {} in {name})",
-                    path.display(),
-                    name = other.name
-                );
-                notes.note_ignored(&service.origin, what);
-            }
-        }
-    }
-}
-
-/// Returns the path of `source` inside a writable bind mount of `service`, unless that path is a mount point.
-fn nested_path(service: &ServicePlan, source: &Path) -> Option<PathBuf> {
-    let ProcessSpec { binds, read_only_mounts, .. } = &service.launch;
-    let writable = binds.iter().filter(|(target, _)| !read_only_mounts.contains(target));
-    let mut paths =
-        writable.filter(|(_, parent)| *parent != source).filter_map(|(target, parent)| {
-            Some(Path::new(target).join(source.strip_prefix(parent).ok()?))
-        });
-    paths.find(|path| service.mounts.iter().all(|mount| Path::new(&mount.value.target) != path))
 }
 
 impl ComposePlan {
