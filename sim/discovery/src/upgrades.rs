@@ -314,8 +314,8 @@ impl TrialResults {
     }
 }
 
-/// Returns true if a result indicates that a release has removed or changed the request: a client error status, or a
-/// failure to connect. Any other error may be a defect.
+/// Returns true if a result indicates that a release has removed or changed the request: a client error status, a refused
+/// connection, an unreachable host or an unknown name. Any other error may be a defect.
 fn is_rejected(result: HttpResult) -> bool {
     matches!(
         result,

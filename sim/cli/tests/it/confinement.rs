@@ -32,7 +32,7 @@ struct Project {
 
 impl Project {
     fn new() -> Self {
-        // The path of the checkout may contain spaces, which a shebang line cannot.
+        // The path of the checkout may contain spaces, which a shebang line and `Self::squall` do not support.
         let directory = tempfile::tempdir_in("/tmp").unwrap();
         let home = directory.path().canonicalize().unwrap();
         let project = Self { root: home.join("src/shop"), home, _directory: directory };

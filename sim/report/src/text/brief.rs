@@ -33,7 +33,7 @@ impl<W: Write> TextReport<W> {
         let summary = &record.summary;
         let title = printable(&title(&summary.scenario, summary.platform));
         writeln!(self.out, "{STRONG}{title}{STRONG:#}, seed {}", summary.seed)?;
-        // A real platform has all experiments in one run, so `experiments_head` has not named the requests.
+        // `experiments_head`, which writes the description, is not called on a real platform.
         if summary.platform != PlatformKind::Simulation && !summary.experiments.is_empty() {
             let mut lines = first_paragraph(record.origin.description.as_deref());
             lines.try_for_each(|line| self.out.write_paragraph(&line))?;
