@@ -320,10 +320,11 @@ data: {password: {{ if and $old .Values.reuse }}{{ $old.password }}{{ else }}{{ 
 #[test]
 fn bind_mount_of_a_subdirectory_is_reported_as_not_shared() {
     let project = Project::new("manifests-nested", &[("data/logs/a", "")]);
-    let note = "/logs is not shared with /app/data/logs in a";
+    let note = "/logs is not shared with /app/data/";
 
     for (a, b, has_note) in [
         (".:/app", "./data/logs:/logs", true),
+        (".:/app", "./data/missing:/logs", true),
         (".:/app, ./data/logs:/logs", "./data/logs:/logs", true),
         (".:/app, ./data/logs:/app/data/logs", "./data/logs:/logs", false),
         (".:/app, /app/data", "./data/logs:/logs", false),

@@ -249,7 +249,7 @@ fn plan_after(
     let mut services = services::plan_services(project, context, &notes);
     versions::compare(earlier, project, &mut services, &notes);
     note_unshared_volumes(&services, &notes);
-    nested_binds::note_unshared(&services, &notes);
+    nested_binds::note_unshared(project, &services, &notes);
     // Address and name checks would be misleading if a service failed to plan.
     notes.check()?;
 

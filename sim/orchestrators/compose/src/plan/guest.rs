@@ -6,7 +6,7 @@ use squall_container::dockerfile::{DockerfileImage, absolute};
 use squall_container::{ContainerImplementation, commands};
 
 use super::ServicePlan;
-use super::mounts::{is_shared_writable, is_system_path};
+use super::mounts::{is_shared_writable, is_system_path, local_path};
 use super::service::ServicePlanner;
 use crate::project::{ComposeMount, ComposeService, MountSource, RuntimeSettings};
 
@@ -92,15 +92,7 @@ impl ServicePlanner<'_> {
 
     /// Returns the local file or directory of a bind mount, or `None` if the mount has none.
     pub(super) fn bind_source(&self, mount: &ComposeMount) -> Option<PathBuf> {
-        let MountSource::Path(path) = &mount.source else {
-            return None;
-        };
-        if is_system_path(path) || path.starts_with('~') {
-            return None;
-        }
-        let path = self.project.mount_path(path);
-        let path = std::path::absolute(self.project.source.find(&path)).ok()?;
-        (path.is_dir() || path.is_file()).then_some(path)
+        local_path(self.project, mount).filter(|path| path.is_dir() || path.is_file())
     }
 
     /// Returns true if the service's guest can run a health check or hook without its image.

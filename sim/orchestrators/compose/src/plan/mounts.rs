@@ -1,7 +1,7 @@
 //! The configuration files that a container can read.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use squall_container::dockerfile::{DockerfileImage, absolute};
 use squall_container::images::{ImageKind, KnownImage};
@@ -355,6 +355,17 @@ pub(super) fn file(
     };
 
     mounted.or_else(copied)
+}
+
+/// Returns the absolute path of a bind mount's source, which need not exist. System and home paths are not mounted.
+pub(super) fn local_path(project: &ComposeProject, mount: &ComposeMount) -> Option<PathBuf> {
+    let MountSource::Path(path) = &mount.source else {
+        return None;
+    };
+    if is_system_path(path) || path.starts_with('~') {
+        return None;
+    }
+    std::path::absolute(project.source.find(&project.mount_path(path))).ok()
 }
 
 /// Returns true if more than one container mounts `source`.
