@@ -299,8 +299,9 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
         return Some("no phase has an `explore`, so there are no faults to generate");
     }
     let expects_failure = testbed.base().scenario.verdict != squall_record::Verdict::Passed;
-    (expects_failure && !is_named)
-        .then_some("it reproduces an expected failure of one seed; use `squall run`")
+    (expects_failure && !is_named).then_some(
+        "it reproduces an expected failure of one seed; name the file, or use `squall run`",
+    )
 }
 
 fn run_count(range: &Range<u128>) -> u64 {

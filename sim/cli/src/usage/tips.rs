@@ -14,7 +14,7 @@ const COMMANDS: [(&str, &str); 12] = [
     ("replay", "it was removed; use `squall run RECORD`"),
     (
         "list",
-        "it was removed; `squall validate DIR/*.yaml` describes scenarios, and `squall sweep DIR` runs them",
+        "it was removed; `squall validate FILE...` describes scenario files, and `squall sweep DIR` runs those in a directory",
     ),
     ("outages", "it was removed; in a clone of Squall, use `squall run examples/outages/NAME`"),
     (
@@ -35,7 +35,7 @@ const COMMANDS: [(&str, &str); 12] = [
 ];
 
 /// Unknown options, separated by spaces, and their tip.
-const OPTIONS: [(&str, &str); 17] = [
+const OPTIONS: [(&str, &str); 18] = [
     (
         "-f --file --profile",
         "pass the file as an argument; a scenario selects several with `system: {compose: [A, B], profiles: [NAME]}`",
@@ -56,7 +56,11 @@ const OPTIONS: [(&str, &str); 17] = [
         "-e --env --env-file --set",
         "set variables in `.env` or `system.environment`; `--allow-env NAME` passes one to the clients",
     ),
-    ("--dry-run --check", "use `squall validate FILE`"),
+    ("--dry-run", "use `squall validate FILE`"),
+    (
+        "--check",
+        "use `squall validate FILE`; to check a table, compare it with the output of `squall sweep --table=markdown`",
+    ),
     ("-n --namespace", "set `system.namespace` in the scenario"),
     (
         "--kubeconfig --kube-context",
