@@ -94,6 +94,7 @@ pub(crate) fn measure(
     runs_max: u64,
     failures: &[DistinctFailure],
 ) -> Result<(), CommandExit> {
+    print_stderr(format_args!("running trials of {}", finding.file.path.display()));
     let trials = finding.measure(executor, runs_max).map_err(stopped)?;
     let failed = trials.failed;
     let runs = trials.failed + trials.passed;

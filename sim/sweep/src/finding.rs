@@ -215,7 +215,11 @@ impl Finding {
             }
             Some(needed) => {
                 let more = needed.saturating_sub(trials.passed.into());
-                return (more > 0).then(|| format!("{more} more are needed"));
+                let uncounted = match trials.runs - trials.passed - trials.failed {
+                    0 => String::new(),
+                    count => format!("; {count} of {} trials did not count", trials.runs),
+                };
+                return (more > 0).then(|| format!("{more} more are needed{uncounted}"));
             }
         };
         Some(reason.to_owned())
