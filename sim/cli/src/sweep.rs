@@ -300,7 +300,7 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
     }
     let expects_failure = testbed.base().scenario.verdict != squall_record::Verdict::Passed;
     (expects_failure && !is_named).then_some(
-        "it reproduces an expected failure of one seed; name the file, or use `squall run`",
+        "it reproduces an expected failure of one seed; pass the file as an argument, or use `squall run`",
     )
 }
 

@@ -14,7 +14,7 @@ const COMMANDS: [(&str, &str); 12] = [
     ("replay", "it was removed; use `squall run RECORD`"),
     (
         "list",
-        "it was removed; `squall validate FILE...` describes scenario files, and `squall sweep DIR` runs those in a directory",
+        "it was removed; `squall validate FILE...` describes scenario files, and `squall sweep DIR` runs them",
     ),
     ("outages", "it was removed; in a clone of Squall, use `squall run examples/outages/NAME`"),
     (

@@ -186,6 +186,7 @@ invariants: [every-request-answered]
         "invariants: [every-request-answered]\n",
     ];
     assert_contains(&text, &parts);
+    assert!(output.contains("running trials of "), "{output}");
     assert!(output.contains("failure rate: ") && !text.contains("failed: 0"), "{output}{text}");
     assert_contains(&text, &["failed: ", "passed: "]);
     assert_eq!(text.matches("phase: ").count(), 1, "{text}");
