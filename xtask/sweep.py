@@ -4,23 +4,26 @@
 #     cargo xtask sweep [FILTER] [--minutes 60] [--first-seed N]
 #
 # FILTER selects the sweeps whose arguments contain it. The budget is divided equally among them. If it is too small
-# for all, the first seed selects a sample. Runs in progress finish, so the budget can be exceeded. The default first seed
-# depends on the date, so each night covers other sweeps and new seeds.
+# for all, the first seed selects a sample. A sweep in which no run ends in time runs one seed without a limit, so the
+# budget can be exceeded. The default first seed depends on the date, so each night covers other sweeps and new seeds.
 # Exits with 1 if any sweep did not pass.
 
 import argparse
+import json
 import math
 import os
 import random
 import re
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 MAX_SEEDS = 1000
 MIN_SWEEP_SECONDS = 8
+INCONCLUSIVE = 2
 
 
 def main():
@@ -40,12 +43,23 @@ def main():
     failed = []
     for index, sweep in enumerate(sweeps):
         seconds = max(1, math.ceil((deadline - time.monotonic()) / (len(sweeps) - index)))
-        args = ["sweep", *sweep, "--seeds", seeds, "--max-time", f"{seconds}s", "--run-timeout", "30m"]
-        print("\n=== squall", *args, flush=True)
-        if status := subprocess.run([os.environ["SQUALL"], *args], cwd=ROOT).returncode:
+        status, has_runs = run_sweep(*sweep, "--seeds", seeds, "--max-time", f"{seconds}s")
+        if status == INCONCLUSIVE and not has_runs:
+            status, _ = run_sweep(*sweep, "--seeds", f"{options.first_seed}..{options.first_seed + 1}")
+        if status:
             failed.append(f"failed   {' '.join(sweep)}: status {status}")
     print(f"\n{len(sweeps) - len(failed)} of {len(sweeps)} sweeps passed", *failed, sep="\n")
     return 1 if failed else 0
+
+
+def run_sweep(*args):
+    """Returns the exit status, and whether any run ended."""
+    print("\n=== squall sweep", *args, flush=True)
+    with tempfile.TemporaryDirectory() as directory:
+        results = Path(directory, "results.jsonl")
+        status = subprocess.run([os.environ["SQUALL"], "sweep", *args, "--output", results], cwd=ROOT).returncode
+        lines = results.read_text().splitlines() if results.exists() else []
+    return status, any("seed" in json.loads(line) for line in lines)
 
 
 def list_sweeps():
