@@ -161,7 +161,7 @@ def redeploy():
     system = f"compose: {HERE}/docker-compose.yml\n  startup: {json.dumps(startup)}"
     (WORK / "redeploy.yaml").write_text(scenario.read_text().replace("compose: docker-compose.yml", system))
 
-    phases = run("redeploy.yaml")["phases"]
+    phases = run("redeploy.yaml", "--allow-path", HERE)["phases"]
 
     ratios = []
     for phase, name in enumerate(("python", "jvm"), 1):
