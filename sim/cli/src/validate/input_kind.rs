@@ -39,7 +39,7 @@ const fn config(
 
 const NGINX: ProgramConfig = config("nginx", &["-c", "FILE"], "an nginx configuration");
 const NGINX_FRAGMENT: ProgramConfig = ProgramConfig {
-    main_file: Some("events {}\nhttp { include FILE; }\n"),
+    main_file: Some("events {}\nhttp { include \"FILE\"; }\n"),
     ..config(
         "nginx",
         &["-c", MAIN_FILE],

@@ -77,7 +77,7 @@ fn validate_detects_file_type() {
     let parts = ["error: unknown.txt: unrecognized file type", "docker-compose.yml:3", "imagee"];
     expect_error(&directory, "validate unknown.txt docker-compose.yml", &parts);
     let files = [
-        ("a.conf", "server { listen 80; return 200; }\n", "an nginx configuration fragment"),
+        ("a b.conf", "server { listen 80; return 200; }\n", "an nginx configuration fragment"),
         (
             "b.conf",
             "global\nlisten l\n bind *:1\n server a 10.0.0.1:1\n",
