@@ -263,6 +263,7 @@ async fn stub_emulating_node_postgres_crashes_when_an_idle_connection_is_lost() 
         let (_stop, shutdown) = Shutdown::new();
         let running = tokio::spawn(loaded.start(host.clone(), shutdown));
         while host.net.connect(address).await.is_err() {
+            assert!(!running.is_finished(), "{settings}: {:?}", running.await);
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         assert_eq!(send_request(&host, Method::GET, address, "/").await.0, 200);
