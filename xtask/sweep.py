@@ -4,7 +4,7 @@
 #     cargo xtask sweep [FILTER] [--minutes 60] [--first-seed N]
 #
 # FILTER selects the sweeps whose arguments contain it. The budget is divided equally among them. If it is too small
-# for all, the first seed selects a sample. A sweep in which no run ends in time runs one seed without a limit, so the
+# for all, the first seed selects a sample. A sweep in which no run ends in time runs one seed without `--max-time`, so the
 # budget can be exceeded. The default first seed depends on the date, so each night covers other sweeps and new seeds.
 # Exits with 1 if any sweep did not pass.
 

@@ -177,7 +177,7 @@ def stop_conditions():
     Sweep("--until-failure", "--jobs=2", workers=1).expect_same_as(local("--until-failure"))
     # The limit includes the start of the worker.
     sweep = Sweep("--max-time=45s", "--html=../sweep.html", "--junit=../sweep.xml", seeds=10**6, workers=1).read()
-    assert sweep.summary["ended"] == "time" and not jobs()
+    assert sweep.summary["ended"] == "time" and sweep.runs and not jobs()
     assert [run["seed"] for run in sweep.runs] == list(range(len(sweep.runs)))
     assert Path("../sweep.html").exists() and Path("../sweep.xml").exists()
 
