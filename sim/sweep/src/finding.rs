@@ -217,7 +217,7 @@ impl Finding {
                 let more = needed.saturating_sub(trials.passed.into());
                 let uncounted = match trials.runs - trials.passed - trials.failed {
                     0 => String::new(),
-                    count => format!("; {count} more did not count"),
+                    count => format!("; runs that did not count: {count}"),
                 };
                 return (more > 0).then(|| format!("{more} more are needed{uncounted}"));
             }
