@@ -262,8 +262,10 @@ async fn stub_emulating_node_postgres_crashes_when_an_idle_connection_is_lost() 
         let loaded = squall_stub::load(&launch(&env, settings)).unwrap();
         let (_stop, shutdown) = Shutdown::new();
         let running = tokio::spawn(loaded.start(host.clone(), shutdown));
+        let deadline = Instant::now() + TIMEOUT;
         while host.net.connect(address).await.is_err() {
             assert!(!running.is_finished(), "{settings}: {:?}", running.await);
+            assert!(Instant::now() < deadline, "{settings}: the stub is not listening");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         assert_eq!(send_request(&host, Method::GET, address, "/").await.0, 200);
@@ -273,7 +275,9 @@ async fn stub_emulating_node_postgres_crashes_when_an_idle_connection_is_lost() 
             let why = ended.unwrap().unwrap_err().to_string();
             assert!(why.contains("`error` event has no handler"), "{why}");
         } else {
+            let deadline = Instant::now() + TIMEOUT;
             while send_request(&host, Method::GET, address, "/").await.0 == 200 {
+                assert!(Instant::now() < deadline, "{settings}: requests still succeed");
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
             assert!(!running.is_finished(), "{settings}");
