@@ -41,14 +41,16 @@ def main():
     seeds = f"{options.first_seed}..{options.first_seed + MAX_SEEDS}"
     deadline = time.monotonic() + options.minutes * 60
     failed = []
+    single_seed = []
     for index, sweep in enumerate(sweeps):
         seconds = max(1, math.ceil((deadline - time.monotonic()) / (len(sweeps) - index)))
         status, has_runs = run_sweep(*sweep, "--seeds", seeds, "--max-time", f"{seconds}s")
         if status == INCONCLUSIVE and not has_runs:
             status, _ = run_sweep(*sweep, "--seeds", f"{options.first_seed}..{options.first_seed + 1}")
+            single_seed.append(f"rerun    {' '.join(sweep)}: one seed, because no run ended within {seconds} s")
         if status:
             failed.append(f"failed   {' '.join(sweep)}: status {status}")
-    print(f"\n{len(sweeps) - len(failed)} of {len(sweeps)} sweeps passed", *failed, sep="\n")
+    print(f"\n{len(sweeps) - len(failed)} of {len(sweeps)} sweeps passed", *single_seed, *failed, sep="\n")
     return 1 if failed else 0
 
 
