@@ -45,14 +45,14 @@ fn hung_disk_fails_only_requests_that_need_it() {
     // The application opens a connection for each request.
     let answered = |operations: &str| {
         let phases = format!(
-            "  - {{phase: disk hangs, for: 3s, steps: [{{disk: {{slow: 1h, target: db{operations}}}}}]}}"
+            "  - {{phase: disk hangs, for: 3s, steps: [{{disk: {{slow: 1h, target: db{operations}}}}}]}}
+recovery: false"
         );
         let record = run("on", &phases);
-        let from_us = record.summary.phases[1].from_ms * 1000;
         let share = |client: &str| {
-            let sent = record.counted_requests();
-            let sent = sent.filter(|s| s.client.as_str() == client && s.sent_us >= from_us);
-            let ok = sent.clone().filter(|sample| sample.is_ok()).count();
+            let sent = record.phase_requests(&record.summary.phases[1]).into_iter();
+            let sent = sent.filter(|(_, request)| request.client.as_str() == client);
+            let ok = sent.clone().filter(|(_, request)| request.is_ok()).count();
             ok as f64 / sent.count() as f64
         };
         (share("add"), share("count"))

@@ -46,6 +46,7 @@ clients: [{{name: load, get: 'http://localhost:8080/', rate: 50/s, timeout: 100m
 phases:
   - {{phase: one, for: 100ms}}
   - {{phase: two, for: 100ms, steps: [{{at: {at}, kill: web}}]}}
+recovery: false
 "
         );
         let hits = (0..30).filter(|seed| {

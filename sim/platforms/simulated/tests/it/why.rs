@@ -123,6 +123,7 @@ fn run_scenario(test: &str, client: &str, steps: &str) -> (ScenarioPlan, RunReco
 system: {{compose: docker-compose.yml, use: {{test/proxy: proxy, test/server: server, test/batch: batch, test/pipeline: pipeline}}}}
 clients: [{{name: load, timeout: 2s, {client}}}]
 phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
+recovery: false
 "
     );
     let programs: [(&str, LoadFn); 4] =
@@ -136,7 +137,7 @@ phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 /// Runs a client at 10 requests per second and returns the trace of the slowest request.
 fn slowest(test: &str, get: &str, steps: &str) -> (RunRecord, RequestTrace) {
     let (plan, record) = run_scenario(test, &format!("get: '{get}', rate: 10/s"), steps);
-    let requests = record.counted_requests().enumerate();
+    let requests = record.requests.iter().enumerate();
     let (slowest, _) = requests.max_by_key(|(_, request)| request.latency_us).unwrap();
     // This fails if observing the run changes it.
     let mut traces =
