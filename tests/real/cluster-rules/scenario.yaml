@@ -32,11 +32,6 @@ variants:
     properties:
       - {finally: both files, service: one, command: 'ls /data/one /data/other'}
 
-  rollout-without-pre-stop:
-    phases:
-      operation: {for: 15s, load: 40/s, steps: [rollout_restart: web], expect: {zero_downtime: web}}
-    expected: {failures: [downtime in "operation"]}
-
   rollout-with-pre-stop:
     system: {helm: {set: {preStop: true}}}
     phases:
@@ -46,6 +41,13 @@ variants:
     system: {helm: {set: {preStop: true, budgets.web: 'minAvailable: 1'}}}
     phases:
       operation: {for: 15s, load: 40/s, steps: [drain: web-1], expect: {zero_downtime: web}}
+
+  # Must run after the variants that require zero failed requests. It leaves `SYN_SENT` conntrack entries for 120 s, and
+  # a connection that reuses one of their source ports is translated to a deleted pod's address.
+  rollout-without-pre-stop:
+    phases:
+      operation: {for: 15s, load: 40/s, steps: [rollout_restart: web], expect: {zero_downtime: web}}
+    expected: {failures: [downtime in "operation"]}
 
   drain-of-all-replicas:
     system: {helm: {set: {node: node-1}}}
