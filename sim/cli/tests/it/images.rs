@@ -69,7 +69,6 @@ phases:
   - phase: it ends
     for: 3s
     steps: [exec: {target: client, command: [sh, -c, 'echo \"exec uid: $(id -u)\" >/proc/1/fd/1']}, stop: web]
-recovery: {quiet: 3s}
 ";
 
 /// Writes an image in `docker save` format, with busybox and an entrypoint.
