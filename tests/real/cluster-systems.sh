@@ -47,6 +47,6 @@ if [ ! -e $KUBECONFIG ]; then
 fi
 status=0
 for scenario; do
-    "$SQUALL" run "$scenario" --on kubernetes || status=1
+    "$SQUALL" run "$scenario" --on kubernetes --context squall || status=1
 done
 exit $status

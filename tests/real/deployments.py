@@ -143,7 +143,8 @@ def write_project(directory, platform):
 def events(directory, platform):
     """Returns the events of each change, in order."""
     output = directory / f"{platform}.json"
-    subprocess.run([os.environ["SQUALL"], "run", directory / "scenario.yaml", "--on", platform, "--record", output], check=True)
+    on = ["--on", platform, *(["--context", "squall"] if platform == "kubernetes" else [])]
+    subprocess.run([os.environ["SQUALL"], "run", directory / "scenario.yaml", *on, "--record", output], check=True)
     record = json.loads(output.read_text())
 
     lines = sorted((it["at_us"] / 1000, it["text"][7:]) for it in record["log"]["lines"] if it["text"].startswith("event: "))

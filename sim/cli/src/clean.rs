@@ -1,7 +1,11 @@
 //! `squall clean`: removes Docker and Kubernetes resources left behind by killed runs and sweeps.
 
+use std::fs;
+use std::path::Path;
+
 use squall_image::Cleaned;
 use squall_platform_kubernetes::ClusterContext;
+use squall_scenario::plan::{CHECKOUT_MARKER, CHECKOUTS};
 use squall_testbed::images;
 
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr, setup_error};
@@ -65,7 +69,7 @@ pub(crate) fn images() -> CommandResult {
         images::store().and_then(|it| it.clean()).map_err(setup_error)?;
     print_stderr(format_args!("removed: unpacked images, {} MB", freed_bytes / 1_000_000));
     if let Some(cache) = squall_subprocess::cache::directory()
-        && std::fs::remove_dir_all(cache.join(squall_scenario::plan::CHECKOUTS)).is_ok()
+        && remove_checkouts(&cache.join(CHECKOUTS)).map_err(setup_error)?
     {
         print_stderr(format_args!("removed: checkouts of Git revisions"));
     }
@@ -73,4 +77,32 @@ pub(crate) fn images() -> CommandResult {
         print_stderr(format_args!("kept: {image}, which is in use"));
     }
     Ok(CommandExit::Passed)
+}
+
+/// Removes the checkouts in `directory`, and nothing else. Returns true if there were any.
+fn remove_checkouts(directory: &Path) -> Result<bool, String> {
+    let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let checkouts = Vec::from_iter(paths.filter(|path| path.join(CHECKOUT_MARKER).is_file()));
+    for path in &checkouts {
+        let removed = fs::remove_dir_all(path);
+        removed.map_err(|error| format!("cannot remove {}: {error}", path.display()))?;
+    }
+    Ok(!checkouts.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_marked_checkouts_are_removed() {
+        let cache = tempfile::tempdir().unwrap();
+        let [checkout, other] = ["checkout", "other"].map(|name| cache.path().join(name));
+        fs::create_dir(&checkout).unwrap();
+        fs::create_dir(&other).unwrap();
+        fs::write(checkout.join(CHECKOUT_MARKER), "").unwrap();
+
+        assert_eq!(remove_checkouts(cache.path()), Ok(true));
+        assert!(!checkout.exists() && other.exists());
+    }
 }

@@ -1,5 +1,5 @@
 //! The options that permit a project to use more than its own files: `--allow-path`, `--allow-env`,
-//! `--allow-writes`, `--no-build` and `--pull`.
+//! `--allow-external`, `--allow-writes`, `--no-build` and `--pull`.
 
 use std::path::{Path, PathBuf};
 
@@ -19,6 +19,10 @@ pub(crate) struct PermissionArgs {
     /// Let the scenario's clients send this environment variable (repeatable)
     #[arg(long, global = true, value_name = "NAME")]
     allow_env: Vec<String>,
+    /// Let a run on Docker or Kubernetes use and modify this existing volume, network or other
+    /// resource (repeatable)
+    #[arg(long, global = true, value_name = "NAME")]
+    allow_external: Vec<String>,
     /// Let a generated scenario send writes to Docker or Kubernetes
     #[arg(long, global = true)]
     allow_writes: bool,
@@ -44,7 +48,9 @@ impl PermissionArgs {
         let name = path.as_deref().and_then(Path::file_name);
         let paths = self.allow_path.iter().map(|path| ("--allow-path", path.display().to_string()));
         let variables = self.allow_env.iter().map(|name| ("--allow-env", name.clone()));
-        let grants = paths.chain(variables).flat_map(|(name, value)| option_words(name, &value));
+        let external = self.allow_external.iter().map(|name| ("--allow-external", name.clone()));
+        let grants = paths.chain(variables).chain(external);
+        let grants = grants.flat_map(|(name, value)| option_words(name, &value));
         Invocation {
             program: name.map_or("squall".into(), |name| name.to_string_lossy().into_owned()),
             grants: grants.chain(self.allow_writes.then(|| "--allow-writes".to_owned())).collect(),
@@ -68,6 +74,7 @@ impl PermissionArgs {
             variables: self.allow_env,
             forbids_builds: self.no_build,
             allows_writes: self.allow_writes,
+            external: self.allow_external,
             pull: if self.pull.is_some() { self.pull } else { images::pull_policy_from_env()? },
         })
     }
@@ -86,5 +93,13 @@ mod tests {
             assert_eq!(args.invocation().grants, grants);
             assert_eq!(args.into_permissions().unwrap().allows_writes, !grants.is_empty());
         }
+    }
+
+    #[test]
+    fn external_resources_need_a_permission_that_a_replay_repeats() {
+        let args =
+            CliArgs::parse_from(["squall", "schema", "--allow-external", "data"]).permissions;
+        assert_eq!(args.invocation().grants, ["--allow-external", "data"]);
+        assert_eq!(args.into_permissions().unwrap().external, ["data"]);
     }
 }

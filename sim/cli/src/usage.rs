@@ -15,8 +15,8 @@ use crate::exit::{CommandExit, print_stderr};
 use crate::scenarios;
 
 /// The options with a value that may precede the subcommand.
-const LEADING_OPTIONS: [&str; 6] =
-    ["-f", "--file", "--profile", "--allow-path", "--allow-env", "--pull"];
+const LEADING_OPTIONS: [&str; 7] =
+    ["-f", "--file", "--profile", "--allow-path", "--allow-env", "--allow-external", "--pull"];
 
 /// The subcommands whose FILE argument has a default.
 const WITH_DEFAULT_FILE: [&str; 5] = ["run", "sweep", "why", "shrink", "validate"];

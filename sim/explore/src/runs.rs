@@ -69,6 +69,11 @@ impl RunGenerator {
         &self.plan
     }
 
+    /// See [`Scenario::exclude_implicit_node_faults`]. This also covers the budget of a test harness.
+    pub fn exclude_implicit_node_faults(&mut self) -> bool {
+        Arc::make_mut(&mut self.plan.scenario).exclude_implicit_node_faults()
+    }
+
     pub fn harness(&self) -> &TestHarness {
         &self.harness
     }

@@ -42,7 +42,7 @@ use squall_view::ProjectView;
 use squall_yaml::{FileProblems, suggestion};
 
 pub use branch::{BranchFaults, PlannedBranch};
-pub use checkout::CHECKOUTS;
+pub use checkout::{CHECKOUT_MARKER, CHECKOUTS};
 pub use cluster::PlannedSystem;
 pub use harness::{TestHarness, TestTemplate};
 pub use inputs::PlanInputs;

@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::fault::Fault;
 use crate::run::TestOutput;
 use crate::workload::WorkloadSlot;
-use crate::{Test, images, phase};
+use crate::{Test, images, phase, real};
 
 /// For a test without phases, the time that the scenario continues after the last fault and the recovery
 /// time of its invariants.
@@ -163,7 +163,8 @@ impl Test {
         }
 
         squall_engine::prepare()?;
-        Testbed::open(project).map_err(|error| match error {
+        let open = if real::selected().is_some() { Testbed::open_guarded } else { Testbed::open };
+        open(project).map_err(|error| match error {
             OpenError::Invalid(errors) => Failure::Input(errors),
             error => Failure::Input(Diagnostic::new(error.to_string()).into()),
         })

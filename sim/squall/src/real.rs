@@ -1,6 +1,6 @@
 //! Runs a test on Docker or Kubernetes, if `SQUALL_ON` selects one.
 //!
-//! The test is planned for the simulation first, so a seed has the same faults on both.
+//! The test is planned for the simulation first, with the command's restrictions on what is generated.
 //!
 //! | module | contents |
 //! |---|---|
@@ -13,13 +13,14 @@ mod image;
 mod platform;
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 
 use squall_host::{Diagnostics, Origin};
 use squall_record::RunRecord;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
-use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed};
+use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed, images, real_registry};
 
 use crate::cores::Permit;
 use crate::images::Stderr;
@@ -41,7 +42,28 @@ impl Test {
         seeds: Range<u64>,
     ) -> Result<RunRecord, Failure> {
         let _permit = Permit::acquire_platform();
-        platform.check(&self.real_plan(self.scenario(&[]).0)?).map_err(to_diagnostics)?;
+        let generated;
+        let directory = match &self.directory {
+            Some(directory) => directory,
+            None => {
+                generated = compose::write(&self.services).map_err(Diagnostics::from)?;
+                generated.path()
+            }
+        };
+        let real_plan = |scenario| self.real_plan(scenario, programs, directory);
+        let check = |scenario| platform.check(&real_plan(scenario)?).map_err(to_diagnostics);
+        let note = |text: &str| Stderr.print(&format!("note: {text}"));
+
+        check(self.scenario(&[]).0)?;
+        let base = &testbed.base().scenario;
+        if base.is_generated() {
+            // It says which requests are sent, and whether writes are omitted.
+            base.description
+                .iter()
+                .flat_map(|it| it.lines())
+                .take_while(|it| !it.is_empty())
+                .for_each(note);
+        }
         let image = TestImage::build(self, testbed.base())?;
         let mut last = Err(Failure::NoSupportedFault);
         let mut first: Option<PlannedRun> = None;
@@ -49,32 +71,36 @@ impl Test {
         for seed in seeds {
             let mut faults = with_generated(faults, testbed, seed);
             let count = faults.len();
-            faults.retain(|fault| !fault.is_generated || self.is_supported(platform, fault));
+            faults.retain(|fault| !fault.is_generated || self.is_supported(fault, check));
             if faults.is_empty() && count > 0 {
                 continue;
             }
             let located = Vec::from_iter(faults.iter().map(|it| self.locate(it.clone())));
             let simulated = self.testbed(programs, &located, false)?.plan(Some(seed))?;
-            let mut plan = self.real_plan(Scenario::clone(&simulated.plan.scenario))?;
+            let mut plan = real_plan(Scenario::clone(&simulated.plan.scenario))?;
             plan.image_replacements.clone_from(&image.replacements);
 
             let mut run = simulated.with_real_plan(plan, first.as_ref());
             first.get_or_insert_with(|| run.clone());
-            let check = self.attach_workloads(&mut run);
+            let add_checks = self.attach_workloads(&mut run);
             let record = run
-                .run_on(platform, &run.options(), Arc::new(()), check)
+                .run_on(platform, &run.options(), Arc::new(()), add_checks)
                 .map_err(to_diagnostics)?;
-            last = Ok(self.evaluate(faults, seed, Ok(record))?);
+            let record = self.evaluate(faults, seed, Ok(record))?;
+            // The report of a failure has them too.
+            record.summary.notes.iter().for_each(|it| note(it));
+            last = Ok(record);
         }
         last
     }
 
-    /// Prints a note if the platform cannot inject `fault`.
-    fn is_supported(&self, platform: &RealPlatform, fault: &Fault) -> bool {
-        let plan = self.real_plan(self.scenario(&[self.locate(fault.clone())]).0);
-        let Err(Diagnostics(errors)) =
-            plan.and_then(|plan| platform.check(&plan).map_err(to_diagnostics))
-        else {
+    /// Prints a note if `check` rejects the scenario with `fault`.
+    fn is_supported(
+        &self,
+        fault: &Fault,
+        check: impl Fn(Scenario) -> Result<(), Diagnostics>,
+    ) -> bool {
+        let Err(Diagnostics(errors)) = check(self.scenario(&[self.locate(fault.clone())]).0) else {
             return true;
         };
         let reason = errors.first().map_or("", |it| it.help.as_ref().unwrap_or(&it.message));
@@ -82,19 +108,21 @@ impl Test {
         false
     }
 
-    fn real_plan(&self, mut scenario: Scenario) -> Result<ScenarioPlan, Diagnostics> {
-        let mut programs = ProgramRegistry::for_real_platform();
-        programs.permissions = self.permissions.clone();
-        let directory = match &self.directory {
-            Some(directory) => directory.clone(),
-            None => {
-                scenario.system.manifests =
-                    SystemManifests::Compose(vec![compose::FILE.to_owned().into()]);
-                compose::write(&self.services)?
-            }
-        };
+    /// Plans a scenario for the platform. `directory` has its manifests.
+    fn real_plan(
+        &self,
+        mut scenario: Scenario,
+        simulated: &ProgramRegistry,
+        directory: &Path,
+    ) -> Result<ScenarioPlan, Diagnostics> {
+        let mut programs = real_registry(simulated);
+        programs.permissions.pull = images::pull_policy_from_env()?;
+        if self.directory.is_none() {
+            scenario.system.manifests =
+                SystemManifests::Compose(vec![compose::FILE.to_owned().into()]);
+        }
         let workloads = self.workloads(&vec![WorkloadSlot::default(); self.workloads.len()]);
-        let manifest = ManifestSource::In(&directory, &programs.source(&directory));
+        let manifest = ManifestSource::In(directory, &programs.source(directory));
         ScenarioPlan::with(scenario, manifest, workloads, &programs)
     }
 }

@@ -228,6 +228,19 @@ impl Test {
         self
     }
 
+    /// Lets a run on Docker or Kubernetes use and modify an existing volume, network or other resource,
+    /// like `--allow-external`.
+    pub fn allow_external(&mut self, name: &str) -> &mut Self {
+        self.permissions.external.push(name.to_owned());
+        self
+    }
+
+    /// Lets the default scenario send writes to Docker or Kubernetes, like `--allow-writes`.
+    pub fn allow_writes(&mut self) -> &mut Self {
+        self.permissions.allows_writes = true;
+        self
+    }
+
     /// Prevents builds of the project's Dockerfiles and, by default, pulls, like `--no-build`.
     pub fn no_build(&mut self) -> &mut Self {
         self.permissions.forbids_builds = true;

@@ -17,6 +17,7 @@
 //! | `run` | the run of one seed on any platform, and its verdict |
 //! | `controls` | runs each control of a scenario at most once |
 //! | [`finding`] | the saved findings, and the failures that they accept |
+//! | `guards` | restricts what is generated for a real platform |
 //! | `platform` | Docker or a Kubernetes cluster |
 //! | [`child`] | child processes with time and memory limits |
 //! | `preliminary` | executes discovery and the baseline, and caches their results |
@@ -35,6 +36,7 @@ mod examples;
 pub mod finding;
 pub mod fingerprint;
 mod frontend;
+mod guards;
 pub mod images;
 mod platform;
 mod preliminary;
@@ -48,6 +50,7 @@ pub use calls::NoCalls;
 pub use discovery::DefaultScenario;
 pub use examples::request_option;
 pub use frontend::Frontend;
+pub use guards::real_registry;
 pub use platform::{PlatformError, RealPlatform};
 pub use project::{Project, RequestHint};
 pub use run::PlannedRun;

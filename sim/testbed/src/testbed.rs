@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_discovery::Discovery;
 use squall_explore::{BASELINE_SEED, RunGenerator};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::calls::{CallFault, CallInventory, CallScope};
@@ -14,11 +13,11 @@ use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 use crate::controls::ControlCache;
 use crate::examples::credentials;
 use crate::finding::FindingFile;
+use crate::guards::{guard, real_registry};
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
 use crate::{
-    DefaultScenario, Frontend, NoCalls, PlannedRun, Project, RequestHint, baseline, calls,
-    discovery, upgrade,
+    DefaultScenario, Frontend, NoCalls, PlannedRun, Project, RequestHint, baseline, calls, upgrade,
 };
 
 /// The seed of a run if neither the user nor the scenario sets one.
@@ -58,7 +57,18 @@ impl Testbed {
             project.has_expensive_start =
                 default.is_some_and(|it| it.discovery.has_expensive_start);
         }
+        Self::with_baseline(project)
+    }
 
+    /// Like [`Self::open`], but generates only what [`Self::open_real`] does. Use it for runs that
+    /// get a [real plan](PlannedRun::with_real_plan).
+    pub fn open_guarded(project: Project) -> Result<Self, OpenError> {
+        project.check_sandbox()?;
+        let default = DefaultScenario::discover(&project)?;
+        Self::with_baseline(guard(project, default.as_ref(), None, Project::with_scenario)?)
+    }
+
+    fn with_baseline(mut project: Project) -> Result<Self, OpenError> {
         if project.generator.needs_baseline(&project.selection) {
             project.check_sandbox()?;
             let baseline = baseline::run(&project)?;
@@ -117,9 +127,7 @@ impl Testbed {
             return Err(Diagnostics::from(Diagnostic::new(message)).into());
         }
 
-        let mut registry = ProgramRegistry::for_real_platform();
-        registry.invariants = programs.invariants.clone();
-        registry.permissions = programs.permissions.clone();
+        let mut registry = real_registry(programs);
         upgrade::allow(&mut registry, selection);
         // The platform obtains its own images. Local copies are needed only to find the harness.
         let mut with_images = registry.clone();
@@ -127,15 +135,10 @@ impl Testbed {
             images::lookup(registry.permissions.clone(), PullMode::Disabled, frontend.clone());
         with_images.images = Some(ImageLookup::new(lookup));
 
-        let real = |scenario: &Scenario| {
-            let mut scenario = scenario.clone();
-            scenario.exclude_implicit_node_faults();
+        let real = |scenario: Scenario| {
             let base = plan(scenario.clone(), &registry)?;
             Ok::<_, Diagnostics>(Project {
-                generator: RunGenerator::new(
-                    base,
-                    harness(&plan(scenario.clone(), &with_images)?)?,
-                )?,
+                generator: RunGenerator::new(base, harness(&plan(scenario, &with_images)?)?)?,
                 selection: selection.clone(),
                 programs: registry.clone(),
                 frontend: frontend.clone(),
@@ -149,10 +152,12 @@ impl Testbed {
 
         let (mut scenario, _) = read_scenario(file, selection, &registry, &*frontend)?;
         upgrade::prepare(&mut scenario, selection)?;
-        let mut project = real(&scenario)?;
-        let mut found = Discovery::default();
+        let project = real(scenario)?;
+        let read_simulated = || Project::read(file, selection, programs, frontend.clone());
+
+        let mut default = None;
         if project.needs_discovery() || !selection.requests.is_empty() {
-            let default = match Project::read(file, selection, programs, frontend.clone()) {
+            let found = match read_simulated() {
                 Ok(simulated) => DefaultScenario::discover(&simulated)?,
                 Err(errors) if !selection.requests.is_empty() => return Err(errors.into()),
                 // The real platform may accept what the simulation rejects.
@@ -161,30 +166,13 @@ impl Testbed {
                     None
                 }
             };
-            let default = default.unwrap_or_else(|| DefaultScenario::unverified(project.base()));
-            scenario = default.scenario(&project, false)?;
-            discovery::check_reachable(&scenario)?;
-            project = real(&scenario)?;
-            found = default.discovery;
-            if found.has_writes() && !programs.permissions.allows_writes {
-                frontend.print("warning: no write is sent or checked, because this is a real platform; add `--allow-writes`");
-            }
+            default = Some(found.unwrap_or_else(|| DefaultScenario::unverified(project.base())));
         }
 
-        if selection.from.is_some() {
-            let simulated = Project::read(file, selection, programs, frontend.clone())?;
-            scenario = simulated.add_upgrade(scenario, &found, false)?;
-            project = real(&scenario)?;
-        }
-        if selection.explore && scenario.clone().exclude_implicit_node_faults() {
-            frontend.print(
-                "note: `drain` and `power_off` are generated on a cluster only if `explore.faults` lists them, \
-                 so a seed may have other faults in the simulation",
-            );
-        }
-
+        let upgraded = selection.from.is_some().then(read_simulated).transpose()?;
+        let mut project = guard(project, default.as_ref(), upgraded.as_ref(), |_, it| real(it))?;
         if project.generator.needs_baseline(selection) {
-            set_simulated_baseline(&mut project, scenario, selection, programs, &frontend)?;
+            set_simulated_baseline(&mut project, selection, programs, &frontend)?;
         }
         Ok(Self(project.with_findings(file, selection)))
     }
@@ -288,12 +276,11 @@ impl Testbed {
 /// the project's generator.
 fn set_simulated_baseline(
     project: &mut Project,
-    scenario: Scenario,
     selection: &Selection,
     programs: &ProgramRegistry,
     frontend: &Arc<dyn Frontend>,
 ) -> Result<(), Diagnostics> {
-    let result = plan(scenario, programs)
+    let result = plan(Scenario::clone(&project.base().scenario), programs)
         .and_then(|plan| Project::from_plan(plan, selection, programs, frontend.clone()))
         .and_then(|simulated| baseline::run(&Project { is_from_files: true, ..simulated }));
     match result {

@@ -40,7 +40,7 @@ def main():
 
 def has_failures(variant, platform, expected):
     """Returns true if exactly the `expected` checks of a variant fail."""
-    on = [] if platform == "simulation" else ["--on", platform]
+    on = [] if platform == "simulation" else ["--on", platform, "--context", "squall"]
     command = [os.environ["SQUALL"], "run", HERE / "scenario.yaml", "--variant", variant, "--pull", "never", *on]
     result = subprocess.run([*command, "--format", "json"], capture_output=True, text=True, timeout=900)
     summary = json.loads(result.stdout or sys.exit(result.stderr))

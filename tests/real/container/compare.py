@@ -40,7 +40,7 @@ def main():
         config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": probe}
         with open(project / "pods.yaml", "a") as manifest:
             manifest.write(f"---\n{json.dumps(config_map)}\n")
-        on_cluster = ["--on", "kubernetes"] if "--cluster" in sys.argv else []
+        on_cluster = ["--on", "kubernetes", "--context", "squall"] if "--cluster" in sys.argv else []
         pods = simulate(project, "system: {kubernetes: pods.yaml}" + PHASES, *on_cluster)
         if on_cluster:
             return "\n".join(compare_pods(pods)) or 0

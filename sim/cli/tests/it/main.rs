@@ -7,6 +7,7 @@ extern crate squall_test_harness;
 mod baseline;
 mod bounds;
 mod causality;
+mod cluster;
 mod command;
 mod common;
 mod compare;

@@ -200,7 +200,7 @@ impl Homes {
 
 /// Resolves all symlinks in `path`, like `realpath -m`. Stops in `/proc`, where a link such as
 /// `self/cwd` has another target for the Docker daemon.
-fn real_path(path: &Path) -> PathBuf {
+pub fn real_path(path: &Path) -> PathBuf {
     let mut rest = std::path::absolute(Path::new(".").join(path)).unwrap_or_else(|_| "/".into());
     let mut real = PathBuf::from("/");
     let mut symlinks = 0;

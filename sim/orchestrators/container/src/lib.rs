@@ -42,7 +42,7 @@ pub mod resolve;
 pub mod scripts;
 pub mod values;
 
-pub use boundary::{ProjectBoundary, ROOT_MARKERS, expand_home};
+pub use boundary::{ProjectBoundary, ROOT_MARKERS, expand_home, real_path};
 pub use context::{ChosenProgram, PlanningContext};
 pub use files::{BaseDirectory, FileSource};
 pub use hosts::HostManager;

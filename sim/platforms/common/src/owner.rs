@@ -1,7 +1,9 @@
 //! The unique name of a run. It labels every resource that the run creates, and a lock on its
-//! directory shows that the run is alive.
+//! directory shows that the run is alive. A marker file distinguishes that directory from a user's
+//! directory with a similar name.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::{DirBuilder, File, TryLockError};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
@@ -14,6 +16,9 @@ pub const LABEL: &str = "dev.squall.run";
 
 /// The prefix of a run's directory name. The [`RunOwner`] follows it.
 const DIRECTORY: &str = "squall-run-";
+
+/// The file in a run's directory that contains the [`RunOwner`].
+const MARKER: &str = ".squall-run";
 
 /// A name that identifies a run across machines.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,8 +46,42 @@ impl RunOwner {
         DirBuilder::new().mode(0o700).create(&temporary)?;
         let lock = File::open(&temporary)?;
         lock.lock()?;
+        fs::write(temporary.join(MARKER), &self.0)?;
         fs::rename(temporary, directory)?;
         Ok(lock)
+    }
+
+    /// Returns true if the run's directory exists and has the run's marker.
+    fn has_directory(&self) -> bool {
+        let directory = self.directory();
+        let marker = directory.join(MARKER);
+        // Opening a FIFO would block.
+        !directory.is_symlink()
+            && marker.is_file()
+            && fs::read(marker).is_ok_and(|name| name == self.0.as_bytes())
+    }
+
+    /// Returns the names in the run's directory except the marker, or none if it lacks the marker.
+    pub fn entries(&self) -> io::Result<Vec<OsString>> {
+        if !self.has_directory() {
+            return Ok(Vec::new());
+        }
+        let names = fs::read_dir(self.directory())?.map(|entry| Ok(entry?.file_name()));
+        names.filter(|name| !name.as_ref().is_ok_and(|name| name == MARKER)).collect()
+    }
+
+    /// Removes the run's directory, if it exists and has the marker.
+    pub fn remove_directory(&self) -> io::Result<()> {
+        if !self.has_directory() {
+            return Ok(());
+        }
+        // The marker is removed last, so that a cleanup that fails can be repeated.
+        for name in self.entries()? {
+            let path = self.directory().join(name);
+            let is_directory = path.symlink_metadata()?.is_dir();
+            if is_directory { fs::remove_dir_all(path) } else { fs::remove_file(path) }?;
+        }
+        fs::remove_dir_all(self.directory())
     }
 
     /// Returns true if the run is still active. `seen` lists the runs with a recent heartbeat.
@@ -53,15 +92,15 @@ impl RunOwner {
         }
     }
 
-    /// Returns the runs that have a directory owned by the current user.
+    /// Returns the runs that have a marked directory owned by the current user.
     pub fn with_directories() -> impl Iterator<Item = Self> {
         let user = rustix::process::geteuid();
         let entries = fs::read_dir(std::env::temp_dir()).into_iter().flatten();
         entries.flatten().filter_map(move |entry| {
             let is_owned = user.is_root() || entry.metadata().ok()?.uid() == user.as_raw();
             let name = entry.file_name();
-            let owner = name.to_str()?.strip_prefix(DIRECTORY)?.parse().ok()?;
-            is_owned.then_some(owner)
+            let owner: Self = name.to_str()?.strip_prefix(DIRECTORY)?.parse().ok()?;
+            (is_owned && owner.has_directory()).then_some(owner)
         })
     }
 }
@@ -105,7 +144,30 @@ mod tests {
         drop(lock);
         let seen = BTreeSet::from([here.clone()]);
         assert!(!here.is_alive(&seen), "the run was killed after its last heartbeat");
-        fs::remove_dir(here.directory()).unwrap();
+        here.remove_directory().unwrap();
         assert!(here.is_alive(&seen) && !here.is_alive(&none));
+    }
+
+    #[test]
+    fn only_directories_that_a_run_has_marked_are_removed() {
+        let is_listed = |owner: &RunOwner| RunOwner::with_directories().any(|it| it == *owner);
+        let run = RunOwner::generate();
+        let _lock = run.make_directory().unwrap();
+        fs::create_dir(run.directory().join("data")).unwrap();
+        assert!(is_listed(&run));
+
+        let [plain, copied, linked] = [(); 3].map(|()| RunOwner::generate());
+        fs::create_dir(plain.directory()).unwrap();
+        fs::create_dir(copied.directory()).unwrap();
+        fs::copy(run.directory().join(MARKER), copied.directory().join(MARKER)).unwrap();
+        std::os::unix::fs::symlink(run.directory(), linked.directory()).unwrap();
+        for other in [plain, copied, linked] {
+            assert!(!is_listed(&other));
+            other.remove_directory().unwrap();
+            fs::remove_dir_all(other.directory()).expect("it still exists");
+        }
+
+        run.remove_directory().unwrap();
+        assert!(!run.directory().exists());
     }
 }

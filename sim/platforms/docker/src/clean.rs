@@ -1,8 +1,8 @@
 //! Finds and removes the resources that runs have created.
 //!
 //! A run labels everything that it creates and removes it at the end. The leftovers of a killed run
-//! are removed by the next run or by `squall clean`. Unlabelled resources and those of active runs
-//! are never touched. A run is active if its directory is locked or, as seen from other machines,
+//! are removed by the next run or by `squall clean`. Unlabelled resources, unmarked directories and
+//! those of active runs are never touched. A run is active if its directory is locked or, as seen from other machines,
 //! if it has a recent heartbeat.
 
 use std::collections::{BTreeSet, HashMap};
@@ -154,10 +154,9 @@ async fn volumes(docker: &Docker) -> Result<Vec<Volume>, Error> {
 /// Removes a run's directory. Files that containers wrote as another user are removed from inside a
 /// container, because the current user lacks permission.
 pub(crate) async fn remove_directory(docker: &Docker, owner: &RunOwner) -> Result<(), Error> {
-    let directory = owner.directory();
-    let images = images(&directory);
+    let images = images(&owner.directory());
     for image in images.into_iter().map(Some).chain([None]) {
-        match (fs::remove_dir_all(&directory), image) {
+        match (owner.remove_directory(), image) {
             (Ok(()), _) => break,
             (Err(error), _) if error.kind() == io::ErrorKind::NotFound => break,
             (Err(_), Some(image)) => empty_directory(docker, owner, &image).await?,
@@ -180,8 +179,7 @@ fn images(directory: &Path) -> BTreeSet<String> {
 /// `rm`.
 async fn empty_directory(docker: &Docker, owner: &RunOwner, image: &str) -> Result<(), Error> {
     let directory = owner.directory();
-    let entries = fs::read_dir(&directory)?.flatten();
-    let paths = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    let paths = owner.entries()?.into_iter().filter_map(|name| name.into_string().ok());
     let mut command = vec!["-rf".to_owned(), "--".to_owned()];
     command.extend(paths.map(|name| format!("/squall/{name}")));
     let body = ContainerCreateBody {

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`run()`] | one run, including setup and teardown |
 //! | `preflight` | rejects unsupported steps before anything starts |
-//! | `stack` | adapts the Compose files: adds labels and copies writable bind mounts |
+//! | `stack` | adapts the Compose files: isolates the run from the user's volumes, networks, files and images |
 //! | `disks` | volumes that can be filled |
 //! | `containers` | container state from the daemon |
 //! | `platform` | host, link and control plane operations through the daemon |

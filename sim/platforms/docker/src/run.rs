@@ -89,6 +89,7 @@ async fn run_with_cleanup(
         // Images are pulled and built before the clock starts.
         stack.create(!plan.permissions.forbids_builds).await?;
         let begin = |run: &RunStart| {
+            stack.notes.iter().for_each(|note| run.journal.add_note(note.clone()));
             let services =
                 plan.all_versions().filter_map(PlannedSystem::compose).flat_map(|it| &it.services);
             let services = services.unique_by(|it| &it.name).cloned().collect();

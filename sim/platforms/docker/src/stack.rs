@@ -1,27 +1,33 @@
 //! Prepares and runs a scenario's Compose files.
 //!
 //! Compose merges the files (`config`), and the result is adapted so that a run is isolated from
-//! the user's resources and leaves nothing behind:
+//! the user's resources and leaves nothing behind. Every resource gets Squall's label, and volumes
+//! and networks get names specific to the run.
 //!
-//! - every resource gets Squall's label, and volumes and networks get names specific to the run;
-//! - writable bind mounts are replaced by copies, so that killing a database cannot damage the
-//!   user's data.
+//! | module | contents |
+//! |---|---|
+//! | `external` | replaces the volumes and networks that exist outside the run, and rejects other containers |
+//! | `binds` | replaces writable bind mounts with copies |
+//! | `builds` | gives built images Squall's names |
+//! | `versions` | deploys other versions |
 //!
 //! Compose runs as a subprocess. Its output is shown if it fails.
 
+mod binds;
+mod builds;
+mod external;
 mod versions;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use bollard::Docker;
 use bollard::models::ContainerInspectResponse;
-use serde_json::Value;
+use serde_json::{Value, json};
 use squall_compose as files;
 use squall_compose::plan::ComposePlan;
 use squall_container::FileSource;
@@ -35,12 +41,8 @@ use crate::containers::is_gone;
 use crate::disks::LoopDisk;
 use crate::preflight;
 use crate::sdk::SdkMounts;
-
-/// The prefix of the names of the images that Squall builds.
-const BUILT: &str = "squall-built/";
-
-/// Maximum number of bytes copied for one bind mount.
-const COPY_BYTES_MAX: u64 = 1 << 30;
+use binds::BindCopies;
+use builds::BUILT;
 
 /// A Compose project that can be started and removed.
 #[derive(Debug)]
@@ -51,6 +53,9 @@ pub(crate) struct ComposeStack {
     file: PathBuf,
     directory: PathBuf,
     _lock: File,
+    binds: BindCopies,
+    /// How the run differs from the Compose files.
+    pub(crate) notes: BTreeSet<String>,
     /// The contents of `file`.
     current: Mutex<Value>,
     /// The Compose files of the versions that the steps deploy.
@@ -96,6 +101,12 @@ pub enum StackError {
          {{{service}: {{container_name: ANOTHER}}}}}}}}`"
     )]
     NameTaken { service: String, name: String },
+    /// A service refers to a container that the run does not create.
+    #[error(
+        "`{key}` of `{service}` uses the container `{name}`, which is not part of this run; define it \
+         as a service, or pass `--allow-external {name}` to use and modify the existing container"
+    )]
+    ForeignContainer { service: String, key: &'static str, name: String },
     /// The daemon failed while checking container names.
     #[error("Docker request failed")]
     Daemon(#[from] bollard::errors::Error),
@@ -132,8 +143,10 @@ impl ComposeStack {
             project: format!("squall-{owner}"),
             program,
             file: directory.join(COMPOSE),
+            binds: BindCopies::new(&directory),
             directory,
             _lock: lock,
+            notes: BTreeSet::new(),
             current: Mutex::default(),
             versions: Vec::new(),
             replicas: Mutex::default(),
@@ -167,7 +180,7 @@ impl ComposeStack {
 
     /// Returns the Compose file for the last of `plans`.
     async fn prepare_version(
-        &self,
+        &mut self,
         docker: &Docker,
         scenario_plan: &ScenarioPlan,
         plans: &[&ComposePlan],
@@ -181,8 +194,10 @@ impl ComposeStack {
         if has_versions {
             self.reuse_unchanged_sources(&mut root, plans)?;
         }
-        self.adapt(&mut root, plan, owner)?;
-        if let Some(policy) = scenario_plan.permissions.pull {
+        let permissions = &scenario_plan.permissions;
+        let built = builds::rename(&mut root, &plan.project);
+        self.adapt(&mut root, plan, owner, &permissions.external)?;
+        if let Some(policy) = permissions.pull {
             let is_built = |service: &Value| image(service).is_some_and(|it| it.starts_with(BUILT));
             for (_, service) in entries(&mut root, "services").filter(|(_, it)| !is_built(it)) {
                 service["pull_policy"] = policy.as_str().into();
@@ -194,13 +209,10 @@ impl ComposeStack {
         check_container_names(docker, &mut root).await?;
 
         if has_versions {
-            self.obtain_images(
-                docker,
-                &mut root,
-                plans.len(),
-                !scenario_plan.permissions.forbids_builds,
-            )
-            .await?;
+            self.obtain_images(docker, &mut root, plans.len(), !permissions.forbids_builds).await?;
+        }
+        if permissions.forbids_builds {
+            self.notes.extend(builds::use_existing(docker, &mut root, &built).await);
         }
         Ok(root)
     }
@@ -248,56 +260,37 @@ impl ComposeStack {
         Ok(Value::from(&root))
     }
 
-    /// Adapts the merged Compose file to this run.
+    /// Adapts the merged Compose file to this run. It may use the `allowed` external resources.
     fn adapt(
-        &self,
+        &mut self,
         root: &mut Value,
         plan: &ComposePlan,
         owner: &RunOwner,
+        allowed: &[String],
     ) -> Result<(), StackError> {
         let is_planned = |name: &str| plan.services.iter().any(|service| service.name == name);
-        // Rename built images, or they would replace the user's image of the same name, such as
-        // `postgres:15`. The new names are the same for all runs, so nothing is built twice.
-        let built_name = |service: &str| format!("{BUILT}{}-{service}", plan.project);
-        let built: BTreeMap<String, String> = entries(root, "services")
-            .filter(|(_, service)| service.get("build").is_some())
-            .filter_map(|(name, service)| Some((image(service)?, built_name(name))))
-            .collect();
-
-        for (name, service) in entries(root, "services") {
+        retain(root.get_mut("services"), is_planned);
+        for (_, service) in entries(root, "services") {
             add_label(service, owner);
             // Profiles have already been applied, and a pull could replace the user's image.
             retain(Some(service), |key| !["profiles", "pull_policy"].contains(&key));
             for key in ["depends_on", "links"] {
                 retain(service.get_mut(key), is_planned);
             }
-            let image = match image(service) {
-                Some(image) => built.get(&image).cloned().unwrap_or(image),
-                None => built_name(name),
-            };
-            service["image"] = image.into();
-            if let Some(build) = service.get_mut("build").and_then(Value::as_object_mut) {
-                build.remove("tags");
-            }
-            let mounts = service.get_mut("volumes").and_then(Value::as_array_mut);
-            for mount in mounts.into_iter().flatten() {
-                self.copy_bind_mount(mount, name)?;
-            }
         }
 
-        retain(root.get_mut("services"), is_planned);
+        external::resolve_containers(root, &plan.project, allowed)?;
+        self.notes.extend(external::substitute(root, allowed));
+        self.binds.redirect(root)?;
         self.rename_networks_in_labels(root);
 
         // The default network is implicit. Declare it so that it can be labelled.
         let _: &Value = &mut root["networks"]["default"];
         for kind in ["networks", "volumes"] {
-            for (_, one) in entries(root, kind) {
-                let external = one.get("external");
-                if external.is_none_or(|external| *external == false || *external == "false") {
-                    add_label(one, owner);
-                    // An explicit name could refer to an existing resource of the user.
-                    retain(Some(one), |key| !["name", "external"].contains(&key));
-                }
+            for (_, one) in entries(root, kind).filter(|(_, one)| !is_external(one)) {
+                add_label(one, owner);
+                // An explicit name could refer to an existing resource of the user.
+                retain(Some(one), |key| !["name", "external"].contains(&key));
             }
         }
         root.as_object_mut().and_then(|keys| keys.remove("name"));
@@ -306,8 +299,7 @@ impl ComposeStack {
 
     /// Updates labels such as `traefik.docker.network`, because networks get new names in a run.
     fn rename_networks_in_labels(&self, root: &mut Value) {
-        let internal = entries(root, "networks")
-            .filter(|(_, network)| network.get("external") != Some(&Value::Bool(true)));
+        let internal = entries(root, "networks").filter(|(_, network)| !is_external(network));
         let renamed: BTreeMap<String, String> = internal
             .filter_map(|(key, network)| {
                 Some((network.get("name")?.as_str()?.to_owned(), format!("{}_{key}", self.project)))
@@ -329,7 +321,7 @@ impl ComposeStack {
         let mounts: Vec<String> = mounts.into_iter().flatten().filter_map(source).collect();
         let mut has_volume = false;
         for (name, volume) in entries(root, "volumes") {
-            if !mounts.contains(name) || volume.get("external").is_some() {
+            if !mounts.contains(name) || is_external(volume) {
                 continue;
             }
             has_volume = true;
@@ -339,8 +331,7 @@ impl ComposeStack {
             }
             let disk = LoopDisk::new(&self.directory.join(&full_name)).map_err(StackError::Disk)?;
             volume["driver"] = "local".into();
-            volume["driver_opts"]["type"] = "ext4".into();
-            volume["driver_opts"]["device"] = disk.device.as_str().into();
+            volume["driver_opts"] = json!({"type": "ext4", "device": disk.device});
             self.disks.insert(full_name, disk);
         }
         if has_volume { Ok(()) } else { Err(StackError::NoVolume { service: service.to_owned() }) }
@@ -349,24 +340,6 @@ impl ComposeStack {
     /// Returns true if a volume is a loop device that can be filled.
     pub(crate) fn is_disk(&self, volume: &str) -> bool {
         self.disks.contains_key(volume)
-    }
-
-    /// Replaces the source of a writable bind mount with a copy. All versions of a service use the same copy.
-    fn copy_bind_mount(&self, mount: &mut Value, service: &str) -> Result<(), StackError> {
-        let Some(source) = writable_bind_source(mount) else {
-            return Ok(());
-        };
-        let copy = self.copy_path(service, &target(mount).unwrap_or_default());
-        if !copy.exists() {
-            copy_source(Path::new(&source), &copy)?;
-        }
-        set_source(mount, &copy);
-        Ok(())
-    }
-
-    /// Returns the path of the copy of the bind mount at `target`.
-    fn copy_path(&self, service: &str, target: &str) -> PathBuf {
-        self.directory.join(format!("{service}{}", target.replace('+', "++").replace('/', "+")))
     }
 
     /// Writes a Compose file as JSON, which is valid YAML. Older Compose versions would read an
@@ -450,13 +423,6 @@ impl ComposeStack {
     }
 }
 
-impl Drop for ComposeStack {
-    fn drop(&mut self) {
-        // Whatever cannot be removed now is removed by a later cleanup.
-        drop(std::fs::remove_dir_all(&self.directory));
-    }
-}
-
 fn program() -> Result<Vec<&'static str>, StackError> {
     let mut reasons = Vec::new();
     for program in [vec!["docker", "compose"], vec!["docker-compose"]] {
@@ -523,6 +489,10 @@ fn image(service: &Value) -> Option<String> {
     service["image"].as_str().map(str::to_owned)
 }
 
+fn is_external(resource: &Value) -> bool {
+    resource.get("external").is_some_and(|external| *external != false && *external != "false")
+}
+
 /// Returns the entries of a top-level mapping, such as `services`.
 fn entries<'a>(
     root: &'a mut Value,
@@ -573,64 +543,9 @@ fn target(mount: &Value) -> Option<String> {
     Some(target.trim_end_matches('/').to_owned())
 }
 
-fn set_source(mount: &mut Value, path: &Path) {
-    let path = path.display().to_string();
-    match mount {
-        Value::String(short) => short.replace_range(..short.find(':').unwrap_or_default(), &path),
-        _ => mount["source"] = path.into(),
-    }
-}
-
-/// Returns the host path of a mount if it is a writable bind mount.
-fn writable_bind_source(mount: &Value) -> Option<String> {
-    let is_read_only = match mount {
-        Value::String(short) => {
-            let mode = short.split(':').nth(2).unwrap_or_default();
-            mode.split(',').any(|word| word == "ro")
-        }
-        _ => mount["read_only"] == true || mount["read_only"] == "true",
-    };
-    let source = source(mount)?;
-    let path = Path::new(&source);
-    // Skip named volumes, sockets and paths that do not exist.
-    let can_copy = path.is_absolute() && (path.is_dir() || path.is_file());
-    (can_copy && !is_read_only).then_some(source)
-}
-
-/// Copies the source of a bind mount, over the files of an existing copy.
-fn copy_source(source: &Path, copy: &Path) -> Result<(), StackError> {
-    // The copy of a relative symlink would have another target.
-    let path = std::fs::canonicalize(source).map_err(StackError::for_path(source))?;
-    let mut left = COPY_BYTES_MAX;
-    copy_recursive(&path, copy, &mut left).map_err(|error| match error.kind() {
-        io::ErrorKind::FileTooLarge => StackError::TooLarge { path },
-        _ => StackError::for_path(path)(error),
-    })
-}
-
-/// Copies a file or directory recursively. Fails once more than `left` bytes would be copied.
-fn copy_recursive(from: &Path, to: &Path, left: &mut u64) -> io::Result<()> {
-    let metadata = std::fs::symlink_metadata(from)?;
-    if metadata.is_dir() {
-        std::fs::create_dir_all(to)?;
-        for entry in std::fs::read_dir(from)? {
-            let entry = entry?;
-            copy_recursive(&entry.path(), &to.join(entry.file_name()), left)?;
-        }
-        std::fs::set_permissions(to, metadata.permissions())?;
-    } else if metadata.is_symlink() {
-        std::os::unix::fs::symlink(std::fs::read_link(from)?, to)?;
-    } else if metadata.is_file() {
-        let after = left.checked_sub(metadata.len());
-        *left = after.ok_or(io::ErrorKind::FileTooLarge)?;
-        std::fs::copy(from, to)?;
-    }
-    let owner = std::os::unix::fs::lchown(to, Some(metadata.uid()), Some(metadata.gid()));
-    // Without root, the copies belong to the current user.
-    owner.or_else(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied | io::ErrorKind::NotFound => Ok(()),
-        _ => Err(error),
-    })
+/// Returns a service's mounts.
+fn mounts(service: &mut Value) -> impl Iterator<Item = &mut Value> {
+    service.get_mut("volumes").and_then(Value::as_array_mut).into_iter().flatten()
 }
 
 #[cfg(test)]
@@ -643,18 +558,25 @@ mod tests {
 name: theirs
 services:
   api:
-    build: {context: /src, tags: ['theirs:1']}
     depends_on: {db: {condition: service_healthy}, cache: {condition: service_started}}
   db:
-    image: postgres:15
-    build: /db
     labels: [a=b]
-    volumes: ['data:/var/lib/postgresql/data', 'SOURCE:/import', 'SOURCE:/read:ro']
-  other: {image: 'postgres:15', pull_policy: always, labels: {traefik.docker.network: back}}
-  cache: {image: 'redis:7', volumes: [{type: bind, source: SOURCE, target: /data}]}
-networks: {theirs: {external: true, name: shared}, back: {name: back}}
-volumes: {data: {name: precious}}
+    volumes: ['data:/var/lib/postgresql/data', 'SOURCE:/import']
+  other:
+    pull_policy: always
+    labels: {traefik.docker.network: back, caddy.network: proxy, other.network: shared}
+  cache: {network_mode: 'container:other'}
+networks:
+  theirs: {external: true, name: shared}
+  back: {name: back}
+  front: {external: true, name: proxy}
+volumes: {data: {name: precious}, orders: {external: true, name: orders}}
 ";
+
+    /// Parses the output of `compose config`.
+    pub(super) fn parse(text: &str) -> Value {
+        Value::from(&squall_yaml::parse("x", text).unwrap())
+    }
 
     /// Returns a plan with all services except `cache`.
     fn plan() -> ComposePlan {
@@ -671,18 +593,17 @@ volumes: {data: {name: precious}}
 
     #[test]
     fn rewritten_compose_project_is_isolated_from_user_resources() {
-        let directory = tempfile::tempdir().unwrap();
-        let source = directory.path();
-        std::fs::create_dir_all(source.join("inner")).unwrap();
-        std::fs::write(source.join("inner/rows"), "1").unwrap();
+        let [source, directory] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let directory = directory.path();
         let owner = RunOwner::generate();
-        let lock = owner.make_directory().unwrap();
-        let stack = ComposeStack {
+        let mut stack = ComposeStack {
             project: "p".to_owned(),
             program: vec!["docker-compose"],
-            file: owner.directory().join("compose.yaml"),
-            directory: owner.directory(),
-            _lock: lock,
+            file: directory.join(COMPOSE),
+            directory: directory.to_owned(),
+            _lock: File::open(directory).unwrap(),
+            binds: BindCopies::new(directory),
+            notes: BTreeSet::new(),
             current: Mutex::default(),
             versions: Vec::new(),
             initial_replicas: BTreeMap::new(),
@@ -690,36 +611,36 @@ volumes: {data: {name: precious}}
             disks: BTreeMap::new(),
             sdk: None,
         };
-        let text = FILES.replace("SOURCE", &source.display().to_string());
-        let mut root = Value::from(&squall_yaml::parse("x", &text).unwrap());
-        stack.adapt(&mut root, &plan(), &owner).unwrap();
+        let mut root = parse(&FILES.replace("SOURCE", &source.path().display().to_string()));
+        stack.adapt(&mut root, &plan(), &owner, &["shared".to_owned()]).unwrap();
 
         let at = |path: &str| path.split('/').try_fold(&root, |node, key| node.get(key));
-        let text = |path: &str| at(path)?.as_str().map(str::to_owned);
-        let label = Some(owner.to_string());
         assert!(at("name").is_none(), "the project has our name");
         assert!(at("services/cache").is_none() && at("services/api/depends_on/cache").is_none());
         assert!(at("services/api/depends_on/db").is_some());
-        for (service, image) in [("api", "api"), ("db", "db"), ("other", "db")] {
-            let image = format!("squall-built/shop-{image}");
-            assert_eq!(text(&format!("services/{service}/image")), Some(image));
-        }
-        assert!(at("services/api/build/tags").is_none());
         assert!(at("services/other/pull_policy").is_none());
-        for resource in ["services/api", "networks/default", "networks/back", "volumes/data"] {
-            assert_eq!(text(&format!("{resource}/labels/dev.squall.run")), label, "{resource}");
-            assert_eq!(text(&format!("{resource}/name")), None, "{resource}");
+
+        let labels = json!({LABEL: owner.to_string()});
+        assert_eq!(root["services"]["api"]["labels"], labels);
+        for resource in [
+            "networks/default",
+            "networks/back",
+            "networks/front",
+            "volumes/data",
+            "volumes/orders",
+        ] {
+            assert_eq!(at(resource), Some(&json!({"labels": labels})), "{resource}");
         }
-        assert_eq!(text("services/other/labels/traefik.docker.network").as_deref(), Some("p_back"));
-        assert_eq!(text("networks/theirs/name").as_deref(), Some("shared"));
-        assert!(at("networks/theirs/labels").is_none(), "an external network is not labelled");
-        let mounts = at("services/db/volumes").unwrap();
-        let copy = stack.directory.join("db+import");
+        assert_eq!(root["networks"]["theirs"], json!({"external": true, "name": "shared"}));
+        assert_eq!(stack.notes.len(), 2);
+
+        let labels = &root["services"]["other"]["labels"];
+        assert_eq!(labels["traefik.docker.network"], "p_back");
+        assert_eq!(labels["caddy.network"], "p_front");
+        assert_eq!(labels["other.network"], "shared");
+
+        let mounts = &root["services"]["db"]["volumes"];
         assert_eq!(mounts[0], "data:/var/lib/postgresql/data");
-        assert_eq!(mounts[1], format!("{}:/import", copy.display()));
-        assert_eq!(mounts[2], format!("{}:/read:ro", source.display()));
-        assert_eq!(std::fs::read_to_string(copy.join("inner/rows")).unwrap(), "1");
-        drop(stack);
-        assert!(!copy.exists(), "the copy is removed with the run");
+        assert!(Path::new(&super::source(&mounts[1]).unwrap()).starts_with(directory));
     }
 }

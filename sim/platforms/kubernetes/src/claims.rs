@@ -12,29 +12,21 @@ use squall_subprocess::kubectl::Kubectl;
 use crate::objects::create;
 use crate::processes;
 
-/// The annotation that marks the default StorageClass.
-const IS_DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
-
-/// Creates a default StorageClass and returns its name, unless one exists or the nodes are remote.
-/// The error is a user-facing message.
-pub(crate) async fn ensure_default_class(
+/// Creates a StorageClass for [`provision`] and returns its name, unless the nodes are remote. It is
+/// not the cluster's default, which would also apply to the claims of others. The error is a user-facing
+/// message.
+pub(crate) async fn create_class(
     kubectl: &Kubectl,
     owner: &RunOwner,
 ) -> Result<Option<String>, String> {
-    let classes = kubectl.get("storageclasses").await?;
-    let is_default = |class: &Value| class["metadata"]["annotations"][IS_DEFAULT] == "true";
-    if classes.iter().any(is_default) || processes::missing().is_some() {
+    if processes::missing().is_some() {
         return Ok(None);
     }
     let name = format!("squall-{owner}");
     let class = json!({
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
-        "metadata": {
-            "name": name,
-            "labels": {LABEL: owner.to_string()},
-            "annotations": {IS_DEFAULT: "true"},
-        },
+        "metadata": {"name": name, "labels": {LABEL: owner.to_string()}},
         "provisioner": "dev.squall.run/directory",
     });
     create(kubectl, vec![class], "").await?;

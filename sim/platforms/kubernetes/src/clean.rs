@@ -6,7 +6,6 @@
 //! if it has a recent heartbeat.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::time::{Duration, SystemTime};
 
 use itertools::Itertools;
@@ -15,11 +14,10 @@ use squall_platform_common::{CleanupReport, LABEL, RunOwner};
 use squall_subprocess::kubectl::Kubectl;
 use tokio::time::sleep;
 
-use crate::ClusterContext;
-use crate::power;
 use crate::run::{self, Error};
+use crate::{ClusterContext, cordon, power};
 
-/// The resource types that can have Squall's run label. A node is labelled when it is drained or
+/// The resource types that can have Squall's run label. A node is labelled when it is cordoned or
 /// powered off.
 const KINDS: &str = "namespaces,persistentvolumes,storageclasses,priorityclasses,runtimeclasses,clusterroles,\
                      clusterrolebindings,nodes";
@@ -76,15 +74,14 @@ pub(crate) async fn remove_dead(kubectl: &Kubectl) -> Result<CleanupReport, Stri
     for owner in dead.iter().filter_map(|one| one.owner.as_ref()) {
         // This also removes the run's local volumes. It fails harmlessly for the run's other
         // objects.
-        let _ = fs::remove_dir_all(owner.directory());
+        let _ = owner.remove_directory();
     }
-    let removed: Vec<String> = dead.into_iter().map(|one| one.name).collect();
-    delete(kubectl, &removed).await?;
+    delete(kubectl, &dead).await?;
     // Nodes are restored, not deleted.
     let reported = |name: String| {
         if name.starts_with("node/") { format!("faults on {name}") } else { name }
     };
-    let removed = removed.into_iter().map(reported).collect();
+    let removed = dead.into_iter().map(|one| reported(one.name)).collect();
     let spared = spared.into_iter().filter_map(|one| one.owner).map(|owner| owner.to_string());
     Ok(CleanupReport { removed, spared: spared.collect() })
 }
@@ -94,21 +91,23 @@ pub(crate) async fn remove(kubectl: &Kubectl, owner: &RunOwner) -> Result<Vec<St
     let left = async || {
         let all = all(kubectl).await?.into_iter();
         let owned = all.filter(|one| one.owner.as_ref() == Some(owner));
-        Ok::<_, String>(owned.map(|one| one.name).collect::<Vec<_>>())
+        Ok::<_, String>(owned.collect::<Vec<_>>())
     };
     // Failures are detected by listing again below.
     let _ = delete(kubectl, &left().await?).await;
-    left().await
+    Ok(left().await?.into_iter().map(|one| one.name).collect())
 }
 
-async fn delete(kubectl: &Kubectl, names: &[String]) -> Result<(), String> {
-    let (nodes, others): (Vec<&String>, Vec<_>) =
-        names.iter().partition(|name| name.starts_with("node/"));
+async fn delete(kubectl: &Kubectl, objects: &[Labelled]) -> Result<(), String> {
+    let nodes =
+        objects.iter().filter_map(|one| Some((one.name.strip_prefix("node/")?, &one.owner)));
+    let others = objects.iter().map(|one| &one.name).filter(|name| !name.starts_with("node/"));
+    let others = Vec::from_iter(others);
     // Restore power first: pods on a powered-off node cannot terminate.
-    for node in nodes.iter().filter_map(|name| name.strip_prefix("node/")) {
+    for (node, _) in nodes.clone() {
         power::power_on(node).await?;
     }
-    for namespace in names.iter().filter_map(|name| name.strip_prefix("namespace/")) {
+    for namespace in others.iter().filter_map(|name| name.strip_prefix("namespace/")) {
         // Delete the controllers first, or they would replace the pods and delay the cleanup.
         let controllers = format!(
             "delete {CONTROLLERS} --all --cascade=orphan --wait=false --namespace {namespace} --ignore-not-found"
@@ -121,10 +120,11 @@ async fn delete(kubectl: &Kubectl, names: &[String]) -> Result<(), String> {
             format!("delete pods --all --grace-period=1 --timeout=60s --namespace {namespace}");
         let _ = kubectl.run(&pods).await;
     }
-    if !nodes.is_empty() {
-        let nodes = nodes.into_iter().join(" ");
-        kubectl.run(&format!("uncordon {nodes}")).await?;
-        kubectl.run(&format!("label {nodes} {LABEL}-")).await?;
+    for (node, owner) in nodes {
+        if let Some(owner) = owner {
+            cordon::set(kubectl, owner, node, false).await?;
+        }
+        kubectl.run(&format!("label node {node} {LABEL}-")).await?;
     }
     if !others.is_empty() {
         let others = others.into_iter().join(" ");

@@ -1,10 +1,10 @@
 //! Selects the kubectl context, and guards against using a shared cluster by accident.
 
-use squall_subprocess::kubectl::Kubectl;
+use std::net::IpAddr;
 
-/// Context name prefixes of disposable local clusters: kind, k3d, minikube and any named after
-/// Squall.
-const LOCAL: [&str; 4] = ["kind-", "k3d-", "minikube", "squall"];
+use http::Uri;
+use serde_json::Value;
+use squall_subprocess::kubectl::Kubectl;
 
 /// A kubectl context that a run is allowed to use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,11 +17,14 @@ impl ClusterContext {
     /// Returns a user-facing message if no context is named and the current one is missing or not
     /// local.
     pub fn choose(named: Option<&str>) -> Result<Self, String> {
-        let name = match named {
-            Some(name) => name.to_owned(),
-            None => current()?,
-        };
-        if named.is_none() && !is_local(&name) {
+        if let Some(name) = named {
+            return Ok(Self(name.to_owned()));
+        }
+        let name = current()?;
+        let config = ["config", "view", "--minify", "--output=json"];
+        let config = Kubectl::new(&name).call(&config, &Value::Null)?;
+        if !is_local(&name, config["clusters"][0]["cluster"]["server"].as_str().unwrap_or_default())
+        {
             return Err(format!(
                 "kubectl's current context is `{name}`, which may be a shared cluster; to use it, pass \
                  `--context {name}`"
@@ -39,8 +42,19 @@ impl ClusterContext {
     }
 }
 
-fn is_local(context: &str) -> bool {
-    LOCAL.iter().any(|start| context.starts_with(start))
+/// Returns true for a cluster of kind, k3d or minikube on this machine. The name alone is not enough,
+/// because any context can have it, and neither is the server's address, which can be a tunnel.
+fn is_local(context: &str, server: &str) -> bool {
+    let Ok(server) = server.parse::<Uri>() else { return false };
+    let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
+    let address = host.parse::<IpAddr>().ok();
+    let is_loopback = ["localhost", "host.docker.internal"].contains(&host)
+        || address.is_some_and(|it| it.is_loopback() || it.is_unspecified());
+    if context == "minikube" {
+        // Its container or virtual machine has its own address.
+        return is_loopback || matches!(address, Some(IpAddr::V4(it)) if it.is_private());
+    }
+    is_loopback && ["kind-", "k3d-"].iter().any(|prefix| context.starts_with(prefix))
 }
 
 fn current() -> Result<String, String> {
@@ -57,8 +71,20 @@ mod tests {
 
     #[test]
     fn kubectl_context_must_be_local_or_explicitly_selected() {
-        assert!(is_local("kind-kind") && is_local("k3d-test") && is_local("minikube"));
-        assert!(!is_local("production") && !is_local("my-kind-cluster"));
+        for (context, server, expected) in [
+            ("kind-kind", "https://127.0.0.1:40123", true),
+            ("kind-v6", "https://[::1]:40123", true),
+            ("k3d-test", "https://0.0.0.0:6550", true),
+            ("minikube", "https://192.168.49.2:8443", true),
+            ("squall-production", "https://127.0.0.1:6443", false),
+            ("minikube-team", "https://10.0.0.5:8443", false),
+            ("minikube", "https://cluster.example:8443", false),
+            ("kind-shared", "https://10.0.0.5:6443", false),
+            ("kind-kind", "", false),
+            ("my-kind-cluster", "https://localhost:6443", false),
+        ] {
+            assert_eq!(is_local(context, server), expected, "{context} at {server}");
+        }
         let named = ClusterContext::choose(Some("production"));
         assert_eq!(named, Ok(ClusterContext("production".to_owned())));
     }

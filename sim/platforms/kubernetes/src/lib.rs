@@ -12,6 +12,7 @@
 //! | `pod_shell` | runs commands in a container |
 //! | `objects` | adapts the manifests: labels and namespaces |
 //! | `images` | loads local Docker images into the nodes |
+//! | `storage` | rejects volumes that the run does not create |
 //! | `claims` | provisions volumes if the cluster cannot |
 //! | `platform` | clients, steps and pod watches |
 //! | `wrapper` | the shell script that runs a command and reports its SDK messages |
@@ -19,6 +20,7 @@
 //! | `forward` | `kubectl port-forward` for clients that connect to `localhost` |
 //! | `nodes` | access to pod processes, locally or through a helper pod on each node |
 //! | `processes` | the local processes of pods and nodes |
+//! | `cordon` | cordons nodes, and lifts only the run's own cordons |
 //! | `power` | power loss of nodes |
 //! | `links` | faults on and between pods |
 //! | [`clean`](mod@clean) | finds and removes labelled objects |
@@ -30,6 +32,7 @@
 mod claims;
 pub mod clean;
 mod context;
+mod cordon;
 mod forward;
 mod images;
 mod links;
@@ -42,6 +45,7 @@ mod power;
 mod preflight;
 mod processes;
 pub mod run;
+mod storage;
 mod wrapper;
 
 pub use clean::clean;

@@ -41,6 +41,9 @@ pub(crate) enum NodeAccess {
     Pods(Arc<BTreeMap<String, PodShell>>),
 }
 
+/// The prefix of the namespace of the helper pods. The [`RunOwner`] follows it.
+pub(crate) const HELPER_NAMESPACE: &str = "squall-nodes-";
+
 /// The helper pod's image name.
 const IMAGE: &str = "squall-node-tools:1";
 const DOCKERFILE: &str = "FROM debian:12-slim
@@ -105,7 +108,7 @@ impl NodeAccess {
                 .map_err(inaccessible)?;
         }
 
-        let namespace = format!("squall-nodes-{owner}");
+        let namespace = format!("{HELPER_NAMESPACE}{owner}");
         let labels = json!({
             LABEL: owner.to_string(),
             "pod-security.kubernetes.io/enforce": "privileged",

@@ -13,6 +13,8 @@ use squall_platform_common::{LABEL, RunOwner};
 use squall_scenario::ImageReplacement;
 use squall_subprocess::kubectl::Kubectl;
 
+use crate::storage;
+
 /// Kinds that are not namespaced.
 const CLUSTER_WIDE: [&str; 7] = [
     "Namespace",
@@ -25,7 +27,7 @@ const CLUSTER_WIDE: [&str; 7] = [
 ];
 
 /// JSON pointers to the pod spec in the kinds that have one.
-const POD_SPECS: [&str; 3] =
+pub(crate) const POD_SPECS: [&str; 3] =
     ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec", "/spec"];
 
 /// The flag that makes the API server validate objects without creating them.
@@ -91,6 +93,43 @@ impl<'a> AppliedObjects<'a> {
                 named.into_iter().for_each(|container| replace_image(container, replacement));
             }
         }
+    }
+
+    /// Returns the default StorageClass that the manifests define, if any.
+    pub(crate) fn default_class(&self) -> Option<String> {
+        storage::default_class(self.objects.iter().map(|(_, value)| value))
+    }
+
+    /// See [`storage::set_default_class`].
+    pub(crate) fn set_default_class(&mut self, class: &str) {
+        self.objects.iter_mut().for_each(|(_, value)| storage::set_default_class(value, class));
+    }
+
+    /// Returns a diagnostic for each use of [`storage::existing`] that is not `allowed`.
+    pub(crate) fn existing_storage(
+        &self,
+        volumes: &[Value],
+        default_class: &str,
+        allowed: &[String],
+    ) -> Vec<Diagnostic> {
+        let mut errors = Vec::new();
+        for (object, value) in &self.objects {
+            for found in storage::existing(value, volumes, default_class) {
+                if allowed.contains(&found.name) {
+                    continue;
+                }
+                let message = format!(
+                    "{} {}: {}, which the run could modify",
+                    object.kind, object.name, found.description
+                );
+                let help = format!(
+                    "use an emptyDir or a claim with a dynamically provisioned volume, or pass `--allow-external {}`",
+                    found.name
+                );
+                errors.push(Diagnostic::at(object.field_origin(&found.field), message).help(help));
+            }
+        }
+        errors
     }
 
     /// Returns the images of all containers.
@@ -197,6 +236,8 @@ fn prepared(
         metadata["namespace"] = namespace(&object.namespace).into();
     }
 
+    confine(&mut value, label);
+
     if ["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod"].contains(&object.kind) {
         let mut all = plan.workloads.iter();
         let workload =
@@ -232,6 +273,27 @@ fn prepared(
         }
     }
     Some(value)
+}
+
+/// Limits the effects of an object to the run with this label.
+fn confine(object: &mut Value, label: &Value) {
+    // A drain selects pods by the label.
+    for path in ["/spec/template", "/spec/jobTemplate/spec/template"] {
+        if let Some(template) = object.pointer_mut(path) {
+            template["metadata"]["labels"][LABEL] = label.clone();
+        }
+    }
+    match object["kind"].as_str() {
+        // With another policy, the cleanup would erase the storage.
+        Some("PersistentVolume") => {
+            object["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into()
+        }
+        Some("PriorityClass") => {
+            object["globalDefault"] = false.into();
+            object["preemptionPolicy"] = "Never".into();
+        }
+        _ => {}
+    }
 }
 
 fn replace_image(container: &mut Value, replacement: &ImageReplacement) {
@@ -333,6 +395,20 @@ mod tests {
         let mut binding = json!({"subjects": [{"name": "default", "namespace": "default"}]});
         rename_references("RoleBinding", &mut binding);
         assert_eq!(binding["subjects"][0], json!({"name": "default", "namespace": "squall"}));
+    }
+
+    #[test]
+    fn objects_affect_neither_other_pods_nor_existing_data() {
+        let confined = |mut object| {
+            confine(&mut object, &"run".into());
+            object
+        };
+        let deployment = confined(json!({"spec": {"template": {}}}));
+        assert_eq!(deployment["spec"]["template"]["metadata"]["labels"][LABEL], "run");
+        let volume = confined(json!({"kind": "PersistentVolume", "spec": {}}));
+        assert_eq!(volume["spec"]["persistentVolumeReclaimPolicy"], "Retain");
+        let class = confined(json!({"kind": "PriorityClass", "globalDefault": true}));
+        assert!(class["globalDefault"] == false && class["preemptionPolicy"] == "Never");
     }
 
     #[test]

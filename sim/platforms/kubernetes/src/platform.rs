@@ -43,7 +43,7 @@ use crate::links::{AppliedPodFaults, PodFaults};
 use crate::nodes::NodeAccess;
 use crate::objects::namespace;
 use crate::pods::{ClusterPod, PodContainer};
-use crate::{claims, power, preflight, wrapper};
+use crate::{claims, cordon, power, preflight, wrapper};
 
 /// Interval for polling whether a pod is stuck or has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -62,6 +62,8 @@ pub(crate) struct ClusterSystem {
     pub(crate) versions: Vec<ClusterVersion>,
     pub(crate) manifests: KubernetesManifests,
     pub(crate) namespaces: BTreeSet<String>,
+    /// The namespaces whose pods a power loss may kill: `namespaces`, and those that the user allows.
+    pub(crate) affected_namespaces: BTreeSet<String>,
     /// The StorageClass whose claims Squall provisions, if any.
     pub(crate) class: Option<String>,
     /// The seed for the randomness in faults.
@@ -375,15 +377,12 @@ impl ClusterPlatform {
         was_sent.then_some(()).ok_or_else(|| format!("{target} has no running container"))
     }
 
-    /// Returns the command that labels a node, so that cleanup restores it.
-    fn label_node_command(&self, node: &str) -> String {
-        format!("label node {node} --overwrite {LABEL}={}", self.system().owner)
-    }
-
-    /// Evicts the pods of a cordoned node. It never returns while a budget forbids that, so it has no
+    /// Evicts the run's pods from a cordoned node. It never returns while a budget forbids that, so it has no
     /// timeout and does not take the command lock.
     async fn drain(&self, node: &str) -> Result<(), String> {
-        let args = ["drain", "--ignore-daemonsets", "--delete-emptydir-data", "--force", node];
+        let own = format!("--pod-selector={LABEL}={}", self.system().owner);
+        let args =
+            ["drain", &own, "--ignore-daemonsets", "--delete-emptydir-data", "--force", node];
         let output = self.system().kubectl.spawn(args, "")?.wait_async().await?;
         match output.into_text() {
             // `kubectl` does not retry this rejection.
@@ -734,13 +733,13 @@ impl SystemUnderTest for ClusterPlatform {
     }
 
     fn kubectl(&self, KubectlCommand { verb, target }: KubectlCommand) -> SystemFuture {
-        let of_node = |verb: &'static str| -> SystemFuture {
+        let set_cordon = |is_cordoned| -> SystemFuture {
             let platform = self.clone();
             let node = target.clone();
             Box::pin(async move {
-                platform
-                    .run_in_order(&[platform.label_node_command(&node), format!("{verb} {node}")])
-                    .await
+                let _guard = platform.0.command_lock.lock().await;
+                let ClusterSystem { kubectl, owner, .. } = platform.system();
+                cordon::set(kubectl, owner, &node, is_cordoned).await
             })
         };
         match verb {
@@ -749,14 +748,14 @@ impl SystemUnderTest for ClusterPlatform {
             KubectlVerb::Drain => {
                 let platform = self.clone();
                 let node = target.clone();
-                let closed = of_node("cordon");
+                let closed = set_cordon(true);
                 Box::pin(async move {
                     closed.await?;
                     platform.drain(&node).await
                 })
             }
-            KubectlVerb::Cordon => of_node("cordon"),
-            KubectlVerb::Uncordon => of_node("uncordon"),
+            KubectlVerb::Cordon => set_cordon(true),
+            KubectlVerb::Uncordon => set_cordon(false),
         }
     }
 
@@ -792,8 +791,12 @@ impl SystemUnderTest for ClusterPlatform {
         self.0.pending.spawn(async move {
             let powered_off = async {
                 power::missing(&node).map_or(Ok(()), Err)?;
-                platform.run_in_order(&[platform.label_node_command(&node)]).await?;
-                power::power_off(&platform.system().kubectl, &node).await
+                let ClusterSystem { kubectl, owner, affected_namespaces, .. } = platform.system();
+                // The label lets a cleanup restore the power.
+                platform
+                    .run_in_order(&[format!("label node {node} --overwrite {LABEL}={owner}")])
+                    .await?;
+                power::power_off(kubectl, &node, affected_namespaces).await
             };
             if let Err(why) = powered_off.await {
                 platform.fail(format!("{node}: {why}"));

@@ -1,13 +1,14 @@
 //! Performs one run on a cluster, including setup and teardown.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use itertools::Itertools;
 use serde_json::Value;
+use squall_fault::Fault;
 use squall_host::Diagnostics;
+use squall_kubernetes::KubePlan;
 use squall_platform_common::{RunOwner, RunStart, unless_interrupted};
 use squall_record::{PlatformKind, RunRecord};
 use squall_runner::{ProgressListener, RunOptions};
@@ -18,7 +19,7 @@ use crate::nodes::NodeAccess;
 use crate::objects::AppliedObjects;
 use crate::platform::{ClusterPlatform, ClusterSystem, ClusterVersion};
 use crate::preflight::PlannedSteps;
-use crate::{ClusterContext, claims, clean, images};
+use crate::{ClusterContext, claims, clean, images, power, storage};
 
 /// An error that prevented a run on a cluster from producing a record.
 #[derive(Debug, thiserror::Error)]
@@ -115,7 +116,7 @@ async fn run_with_cleanup(
     let left = clean::remove(kubectl, &owner).await?;
     // The lock protects the run from concurrent cleanups until here.
     drop(lock);
-    fs::remove_dir_all(owner.directory())?;
+    owner.remove_directory()?;
     if !left.is_empty() {
         return Err(Error::Leftovers(left));
     }
@@ -162,9 +163,15 @@ async fn prepare(
 
     let namespaces = BTreeSet::from_iter(versions.iter().flat_map(|(_, it)| it.namespaces.clone()));
     clean::check_free(kubectl, &namespaces).await?;
+    let allowed = &plan.permissions.external;
+    let affected_namespaces = BTreeSet::from_iter(namespaces.iter().chain(allowed).cloned());
+    if plan.scenario.steps().any(|step| step.action.fault() == Some(&Fault::PowerOff)) {
+        power::check_pods(&kubectl.get("pods --all-namespaces").await?, &affected_namespaces)?;
+    }
+    let class = prepare_storage(&mut versions, kubectl, owner, allowed).await?;
+
     versions[0].1.namespaces.clone_from(&namespaces);
     versions[0].1.make_namespaces().await?;
-    let class = claims::ensure_default_class(kubectl, owner).await?;
     for (_, objects) in &versions {
         Diagnostics::check(objects.rejected().await).map_err(Error::Unsupported)?;
     }
@@ -187,6 +194,7 @@ async fn prepare(
             .collect(),
         manifests: steps.manifests.clone(),
         namespaces,
+        affected_namespaces,
         class,
         seed,
         has_client_link_faults: steps.affects_client_links(),
@@ -194,4 +202,31 @@ async fn prepare(
         node: address(nodes),
         provides_sdk: plan.provides_sdk(),
     })
+}
+
+/// Selects the class of the claims that name none, and fails if an object could use existing storage
+/// that is not `allowed`. Returns the class whose claims Squall provisions, if any.
+async fn prepare_storage(
+    versions: &mut [(&KubePlan, AppliedObjects<'_>)],
+    kubectl: &Kubectl,
+    owner: &RunOwner,
+    allowed: &[String],
+) -> Result<Option<String>, Error> {
+    let cluster_default = storage::default_class(&kubectl.get("storageclasses").await?);
+    let own_default = versions.iter().find_map(|(_, objects)| objects.default_class());
+    let provisioned = match (&own_default, &cluster_default) {
+        (None, None) => claims::create_class(kubectl, owner).await?,
+        _ => None,
+    };
+
+    let volumes = kubectl.get("persistentvolumes").await?;
+    let cluster_default = cluster_default.unwrap_or_default();
+    for (_, objects) in versions {
+        if let Some(class) = own_default.as_ref().or(provisioned.as_ref()) {
+            objects.set_default_class(class);
+        }
+        let errors = objects.existing_storage(&volumes, &cluster_default, allowed);
+        Diagnostics::check(errors).map_err(Error::Unsupported)?;
+    }
+    Ok(provisioned)
 }

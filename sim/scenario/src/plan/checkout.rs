@@ -12,6 +12,9 @@ use squall_subprocess::{Subprocess, cache};
 /// The directory of the checkouts in the cache.
 pub const CHECKOUTS: &str = "checkouts";
 
+/// The file that makes a checkout the root of a project, and lets `squall clean` remove it.
+pub const CHECKOUT_MARKER: &str = ".squall-root";
+
 /// A larger ignored file is assumed to be a build result or data.
 const IGNORED_BYTES_MAX: u64 = 64 << 10;
 
@@ -66,6 +69,7 @@ impl Checkout {
         }
         DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
         let staging = tempfile::tempdir_in(parent)?;
+        fs::write(staging.path().join(CHECKOUT_MARKER), "")?;
         let tree = staging.path().join("tree");
         let index = staging.path().join("index");
 
@@ -75,7 +79,7 @@ impl Checkout {
             &["checkout-index", "--all", &format!("--prefix={}/", tree.display())],
             Some(&index),
         )?;
-        fs::write(tree.join(".squall-root"), "")?;
+        fs::write(tree.join(CHECKOUT_MARKER), "")?;
 
         for (name, _) in ignored {
             let copy = tree.join(name);

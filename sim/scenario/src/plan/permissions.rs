@@ -22,6 +22,8 @@ pub struct ProjectPermissions {
     pub pull: Option<PullPolicy>,
     /// Whether a generated scenario may send writes on a real platform.
     pub allows_writes: bool,
+    /// Volumes, networks and other resources that a run on a real platform may use although it did not create them.
+    pub external: Vec<String>,
 }
 
 impl ProjectPermissions {

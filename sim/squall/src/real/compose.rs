@@ -1,22 +1,24 @@
 //! Writes the Compose file of the services of [`Test::service`](crate::Test::service) and
 //! [`Test::image`](crate::Test::image), with the settings of [`Service`](crate::Service).
 
-use std::path::PathBuf;
 use std::{fs, io};
 
 use serde_json::{Map, Value, json};
 use squall_compose::{ComposeRestartPolicy, ComposeService, MountSource};
 use squall_host::Diagnostic;
+use tempfile::TempDir;
 
 use crate::output;
 
 pub(super) const FILE: &str = "compose.yaml";
 
-/// Returns the directory of [`FILE`].
-pub(super) fn write(services: &[ComposeService]) -> Result<PathBuf, Diagnostic> {
-    let directory = output::directory().unwrap_or_else(std::env::temp_dir).join("compose");
-    let write = || -> io::Result<()> {
-        fs::create_dir_all(&directory)?;
+/// Returns the new directory of [`FILE`].
+pub(super) fn write(services: &[ComposeService]) -> Result<TempDir, Diagnostic> {
+    let parent = output::directory().unwrap_or_else(std::env::temp_dir);
+    let write = || -> io::Result<TempDir> {
+        fs::create_dir_all(&parent)?;
+        let temporary = TempDir::with_prefix_in("compose-", &parent)?;
+        let directory = temporary.path();
         let mut all = Map::new();
         for service in services {
             let name = &service.name;
@@ -29,12 +31,11 @@ pub(super) fn write(services: &[ComposeService]) -> Result<PathBuf, Diagnostic> 
             all.insert(name.clone(), to_json(service, volumes));
         }
         let text = format!("{:#}", json!({"services": all}));
-        fs::write(directory.join(FILE), text.replace('$', "$$"))
+        fs::write(directory.join(FILE), text.replace('$', "$$"))?;
+        Ok(temporary)
     };
-    write().map_err(|error| {
-        Diagnostic::new(format!("cannot write to {}: {error}", directory.display()))
-    })?;
-    Ok(directory)
+    write()
+        .map_err(|error| Diagnostic::new(format!("cannot write to {}: {error}", parent.display())))
 }
 
 fn to_json(service: &ComposeService, volumes: Vec<String>) -> Value {

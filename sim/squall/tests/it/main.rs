@@ -7,5 +7,6 @@ mod files;
 mod generated;
 mod library;
 mod parallel;
+mod real;
 mod replay;
 mod report;

@@ -50,8 +50,14 @@ impl Journal {
 
     /// Returns the journals of all clients that have exited.
     pub(super) fn abandoned() -> impl Iterator<Item = Self> {
-        let entries = fs::read_dir(base_directory()).into_iter().flatten().flatten();
-        entries.filter_map(|entry| Self::open(&entry.path()).ok().flatten())
+        Self::abandoned_in(base_directory())
+    }
+
+    fn abandoned_in(base: PathBuf) -> impl Iterator<Item = Self> {
+        let paths = fs::read_dir(base).into_iter().flatten().flatten().map(|entry| entry.path());
+        // Opening any other directory would make it a journal, which `squall clean` removes.
+        let journals = paths.filter(|path| path.join(RESULTS).is_file());
+        journals.filter_map(|path| Self::open(&path).ok().flatten())
     }
 
     /// Returns `None` if another process has the journal open.
@@ -155,6 +161,15 @@ mod tests {
         let mut line = Vec::new();
         send(&mut line, &ended).unwrap();
         line
+    }
+
+    #[test]
+    fn directory_without_results_is_not_an_abandoned_journal() {
+        let base = tempfile::tempdir().unwrap();
+        fs::create_dir(base.path().join("notes")).unwrap();
+        drop(open(&base.path().join("sweep"), 1));
+        let found = Journal::abandoned_in(base.path().to_owned()).map(|it| it.directory);
+        assert_eq!(Vec::from_iter(found), [base.path().join("sweep")]);
     }
 
     fn open(directory: &Path, stamp: u64) -> Journal {

@@ -11,10 +11,8 @@ use serde_json::Value;
 use squall_compose::MountSource;
 use squall_compose::plan::{ComposePlan, changed_files, have_same_files};
 
-use super::{
-    BUILT, COPY_BYTES_MAX, ComposeStack, StackError, copy_recursive, entries, image, set_label,
-    set_source, target, writable_bind_source,
-};
+use super::binds::{self, COPY_BYTES_MAX, copy_recursive};
+use super::{BUILT, ComposeStack, StackError, entries, image, mounts, set_label, target};
 
 /// The prefix of the labels that have the source of a copied bind mount. The mount's target follows.
 const SOURCE_LABEL: &str = "dev.squall.source.";
@@ -43,12 +41,9 @@ impl ComposeStack {
             for (label, source) in entries(service, "labels") {
                 if let Some((target, path)) = label.strip_prefix(SOURCE_LABEL).zip(source.as_str())
                     && let Some(previous) = old["services"][name]["labels"][label].as_str()
+                    && let Some(copy) = self.binds.writable_copy(name, target)
                 {
-                    update_copy(
-                        Path::new(previous),
-                        Path::new(path),
-                        &self.copy_path(name, target),
-                    )?;
+                    update_copy(Path::new(previous), Path::new(path), copy)?;
                 }
             }
         }
@@ -77,30 +72,25 @@ impl ComposeStack {
             }
 
             let mut labels = Vec::new();
-            for mount in
-                service.get_mut("volumes").and_then(Value::as_array_mut).into_iter().flatten()
-            {
+            for mount in mounts(service) {
                 let target = target(mount).unwrap_or_default();
                 let is_relative = |source: &MountSource| matches!(source, MountSource::Path(path) if path.starts_with('.'));
                 let source: PathBuf = if let Some(own) = planned.launch.binds.get(&target) {
                     let mut earlier =
                         versions.clone().flatten().filter_map(|it| it.launch.binds.get(&target));
-                    earlier.find(|it| have_same_files(it, own)).unwrap_or(own).clone()
+                    let source = earlier.find(|it| have_same_files(it, own)).unwrap_or(own);
+                    binds::set_source(mount, source);
+                    source.clone()
                 } else if planned.mounts.iter().any(|it| {
                     it.value.target.trim_end_matches('/') == target && is_relative(&it.value.source)
                 }) {
-                    // Docker would create a directory in each version.
-                    let empty = self.directory.join(".empty");
-                    std::fs::create_dir_all(&empty).map_err(StackError::for_path(&empty))?;
-                    empty
+                    self.binds.empty_directory()?
                 } else {
                     continue;
                 };
-                set_source(mount, &source);
-                labels.extend(
-                    writable_bind_source(mount)
-                        .map(|source| (format!("{SOURCE_LABEL}{target}"), source)),
-                );
+                if !binds::is_read_only(mount) {
+                    labels.push((format!("{SOURCE_LABEL}{target}"), source.display().to_string()));
+                }
             }
             for (label, source) in labels {
                 set_label(service, &label, source);
