@@ -1,24 +1,18 @@
 //! Finds scenario files in directories.
 
+mod search;
+
 use std::collections::BTreeSet;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use squall_compose::DEFAULT_FILE_NAMES;
-use squall_container::ProjectBoundary;
+use squall_host::Diagnostics;
 use squall_host::diagnostic::nearest;
-use squall_host::{Diagnostic, Origin};
 use squall_record::shell_quote;
 use squall_scenario::file;
-use squall_view::output::FINDINGS;
 
 use crate::exit::print_stderr;
-
-/// Maximum directory depth searched.
-const DEPTH_MAX: usize = 8;
-
-/// Maximum size of a scenario file. Larger files are skipped when searching a directory.
-const BYTES_MAX: u64 = 1 << 20;
+use search::Search;
 
 /// Maximum directory depth searched for a suggestion.
 const SUGGESTION_DEPTH_MAX: usize = 2;
@@ -26,17 +20,10 @@ const SUGGESTION_DEPTH_MAX: usize = 2;
 /// Maximum number of files that a suggestion names.
 const SUGGESTIONS_MAX: usize = 5;
 
-/// Returns the paths and contents of the scenario files under a directory, sorted by name.
-pub(crate) fn find_in(directory: &Path) -> Result<Vec<(PathBuf, String)>, Diagnostic> {
-    let mut paths = Vec::new();
-    if let Err(error) = collect(directory, DEPTH_MAX, &mut paths) {
-        let origin = Origin::new(directory.display().to_string(), 0);
-        return Err(Diagnostic::at(origin, format!("cannot list the directory: {error}")));
-    }
-    // Skip files that are unreadable or not UTF-8.
-    let read = |path: PathBuf| std::fs::read_to_string(&path).ok().map(|text| (path, text));
-    let files = paths.into_iter().filter_map(read);
-    Ok(files.filter(|(_, text)| file::is_scenario(text)).collect())
+/// Returns the paths and contents of the scenario files under a directory, sorted by name. Fails if an
+/// unreadable file may be one.
+pub(crate) fn find_in(directory: &Path) -> Result<Vec<(PathBuf, String)>, Diagnostics> {
+    Search::new(directory, usize::MAX).scenarios()
 }
 
 /// Reads a scenario's name and variants. Errors are reported when the scenario is opened.
@@ -75,11 +62,8 @@ pub(crate) fn resolve(argument: &str) -> Result<ResolvedFile, String> {
         return Ok(ResolvedFile { path: argument, note: None });
     }
 
-    let mut paths = Vec::new();
-    collect(&argument, 0, &mut paths).map_err(|error| error.to_string())?;
-    let is_scenario =
-        |path: &&PathBuf| std::fs::read_to_string(path).is_ok_and(|text| file::is_scenario(&text));
-    let mut scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
+    let found = Search::new(&argument, 0).scenarios().map_err(|errors| errors.to_string())?;
+    let mut scenarios = Vec::from_iter(found.iter().map(|(path, _)| path));
     let compose = || compose_file(&argument);
     let system = system_file(&argument);
     if matches!(system, Ok(Some(_))) || !scenarios.iter().all(|path| is_shrunk(path)) {
@@ -114,10 +98,7 @@ pub(crate) fn resolve(argument: &str) -> Result<ResolvedFile, String> {
 
 /// Returns the paths and contents of the YAML files that a suggestion may name.
 fn nearby_files(directory: &Path) -> impl Iterator<Item = (PathBuf, String)> {
-    let mut paths = Vec::new();
-    // An unreadable directory has no suggestions.
-    drop(collect(directory, SUGGESTION_DEPTH_MAX, &mut paths));
-    paths.into_iter().filter_map(|path| std::fs::read_to_string(&path).ok().map(|it| (path, it)))
+    Search::new(directory, SUGGESTION_DEPTH_MAX).files.into_iter()
 }
 
 /// Returns help that names the scenarios and Compose files under a directory, if there are any.
@@ -185,29 +166,4 @@ fn similar_file(missing: &Path) -> Option<PathBuf> {
     names.sort();
     let similar = nearest(name, &names)?.to_owned();
     Some(missing.with_file_name(similar))
-}
-
-/// Collects the YAML files under a directory, sorted by name. Skips hidden entries, saved findings,
-/// and symlinks to directories or to files outside the project.
-fn collect(directory: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<()> {
-    let mut entries: Vec<_> = std::fs::read_dir(directory)?.collect::<io::Result<_>>()?;
-    entries.sort_by_key(std::fs::DirEntry::file_name);
-    for entry in entries {
-        let name = entry.file_name();
-        let path = entry.path();
-        if name.to_string_lossy().starts_with('.') || path.ends_with(FINDINGS) {
-            continue;
-        }
-        let kind = entry.file_type()?;
-        if kind.is_dir() && depth > 0 {
-            // Skip unreadable subdirectories.
-            drop(collect(&path, depth - 1, into));
-        } else if path.extension().is_some_and(|e| e == "yaml" || e == "yml")
-            && std::fs::metadata(&path).is_ok_and(|file| file.is_file() && file.len() <= BYTES_MAX)
-            && (!kind.is_symlink() || ProjectBoundary::new(directory, &[]).check(&path).is_ok())
-        {
-            into.push(path);
-        }
-    }
-    Ok(())
 }

@@ -287,9 +287,9 @@ fn has_cold_start(plan: &ScenarioPlan) -> bool {
 /// Returns true if the file has the requested variant, or if no variant was requested.
 fn has_variant(args: &SweepArgs, path: &Path, text: &str) -> bool {
     args.selection.variant.as_ref().is_none_or(|wanted| {
-        // A file that cannot be parsed counts as not having the variant.
+        // A file that cannot be parsed may have the variant. Opening it reports the error.
         let title = file::title(&path.display().to_string().into(), text);
-        title.is_ok_and(|title| title.variants.contains(wanted))
+        title.ok().is_none_or(|title| title.variants.contains(wanted))
     })
 }
 

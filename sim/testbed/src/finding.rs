@@ -116,7 +116,8 @@ pub(crate) fn read(file: &Path, selection: &Selection, project: &Project) -> Vec
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
     let mut paths = BTreeSet::from_iter(files.map(|entry| entry.path()));
     paths.retain(|path| path.extension().is_some_and(|it| it == "yaml" || it == "yml"));
-    paths.retain(|path| fs::read_to_string(path).is_ok_and(|text| is_scenario(&text)));
+    // Opening an unreadable file reports it.
+    paths.retain(|path| fs::read_to_string(path).ok().is_none_or(|text| is_scenario(&text)));
 
     let mut all = Vec::new();
     for path in paths {

@@ -112,6 +112,15 @@ fn directory_selects_its_manifests_or_those_of_one_conventional_subdirectory() {
 }
 
 #[test]
+fn undecodable_manifest_in_a_subdirectory_is_an_error() {
+    let project = Project::new("manifests-utf16", &[("k8s/web.yaml", WEB), ("k8s/db/db.yaml", "")]);
+    let text = format!("\u{feff}{DATABASE}");
+    let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    fs::write(project.0.join("k8s/db/db.yaml"), bytes).unwrap();
+    project.check("validate k8s", 254, "db/db.yaml");
+}
+
+#[test]
 fn standard_input_is_saved_once_and_privately() {
     let project = Project::new("manifests-stdin", &[]);
     for (input, saved) in [(WEB, "stdin-1.yaml"), (DATABASE, "stdin-2.yaml"), (WEB, "stdin-1.yaml")]

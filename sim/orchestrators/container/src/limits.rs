@@ -46,6 +46,12 @@ pub fn read_named_file(path: &Path) -> io::Result<String> {
     squall_host::launch::text(bytes)
 }
 
+/// Returns the ASCII characters of a file other than NUL. The keys of a YAML file remain in any common
+/// encoding, so a search can tell whether a file that it cannot decode is relevant.
+pub fn ascii_only(bytes: &[u8]) -> String {
+    bytes.iter().filter(|byte| (1..0x80).contains(*byte)).map(|byte| char::from(*byte)).collect()
+}
+
 /// The number of bytes that a reader may still produce. Once a charge fails, all later ones fail.
 #[derive(Debug)]
 pub struct ExpansionBudget {

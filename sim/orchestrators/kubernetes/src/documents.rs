@@ -228,11 +228,20 @@ impl ManifestReader {
                 self.notes.warn(&Origin::new(file, 0), message, help);
                 continue;
             }
+            if let Err(error) = self.source.view().list(&self.source.find(&directory)) {
+                let message =
+                    format!("cannot list the directory, which may have manifests: {error}");
+                let help = "make it readable, or name the manifests instead of its parent";
+                self.notes.report_error(&Origin::new(directory, 0), message, help);
+                continue;
+            }
             for name in self.source.list(&directory).iter().filter(|name| input::is_yaml(name)) {
                 let file = format!("{directory}/{name}");
                 // Other files are not inputs of the plan. An unreadable one is an error.
                 let bytes = self.source.read_bytes(&file).ok();
-                if bytes.is_none_or(|it| input::is_manifest(&String::from_utf8_lossy(&it))) {
+                if bytes
+                    .is_none_or(|it| input::is_manifest(&squall_container::limits::ascii_only(&it)))
+                {
                     has_manifests = true;
                     self.file(&file);
                 }
