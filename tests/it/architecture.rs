@@ -206,6 +206,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-record",
                 "squall-runner",
                 "squall-scenario",
+                "squall-view",
                 "squall-workload",
                 "squall-yaml",
             ],

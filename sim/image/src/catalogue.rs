@@ -70,6 +70,9 @@ struct IndexOrManifest {
     #[serde(default, deserialize_with = "or_empty")]
     manifests: Vec<Descriptor>,
     config: Option<Descriptor>,
+    /// Set in a signature or another artifact, which is not an image.
+    #[serde(rename = "artifactType")]
+    artifact_type: Option<String>,
     #[serde(default, deserialize_with = "or_empty")]
     layers: Vec<Descriptor>,
 }
@@ -129,6 +132,14 @@ impl Catalogue {
         self.images.values().filter(move |image| match name.digest() {
             Some(digest) => image.digests.iter().any(|one| one == digest),
             None => image.names.contains(name),
+        })
+    }
+
+    /// Returns the images whose config, manifest or index has this digest.
+    pub(crate) fn with_id<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a ListedImage> {
+        self.images.values().filter(move |image| {
+            let config = || self.archive.read_metadata_file(&image.config);
+            image.digests.iter().any(|one| one == id) || config().is_ok_and(|it| digest(&it) == id)
         })
     }
 
@@ -228,7 +239,7 @@ fn read_index(archive: &Archive, index: &[u8], images: &mut Listed) -> Result<()
         for inner in node.manifests.into_iter().rev() {
             pending.push((inner, image_names.clone(), digests.clone()));
         }
-        if let Some(config) = node.config {
+        if let Some(config) = node.config.filter(|_| node.artifact_type.is_none()) {
             let layers = node.layers.iter().map(|layer| blob(&layer.digest));
             let layers = layers.collect::<io::Result<_>>().map_err(ArchiveError::at(&location))?;
             let config = blob(&config.digest).map_err(ArchiveError::at(location))?;

@@ -5,14 +5,16 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde_json::Value;
 use squall_subprocess::{Probe, Subprocess, SubprocessError, SubprocessOutput};
 
 use crate::ImageError;
+use crate::catalogue::digest;
 use crate::name::is_digest;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,6 +38,27 @@ pub(crate) struct EngineImage {
     os: String,
     #[serde(default)]
     pub(crate) size: u64,
+    #[serde(default)]
+    pub(crate) repo_tags: Option<Vec<String>>,
+    #[serde(default)]
+    created: Value,
+    #[serde(default)]
+    config: Value,
+    #[serde(default, rename = "RootFS")]
+    root_fs: RootFs,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct RootFs {
+    layers: Option<Vec<String>>,
+}
+
+/// The command that starts Compose.
+#[derive(Debug)]
+pub(crate) struct Compose {
+    program: PathBuf,
+    args: &'static [&'static str],
 }
 
 impl Engine {
@@ -95,73 +118,62 @@ impl Engine {
         Ok(run(&mut command, terminal, PULL_TIMEOUT)?.into_text().map(drop)?)
     }
 
-    pub(crate) fn build(
-        &self,
-        files: &[PathBuf],
-        project: &str,
-        service: &str,
-        env: &[(OsString, OsString)],
-    ) -> Result<(), ImageError> {
-        let mut command = self.compose_project(files, project, env)?;
-        command.args(["build", service]);
-        Ok(run(&mut command, None, BUILD_TIMEOUT)?.into_text().map(drop)?)
+    /// Returns the tags of a repository, newest image first.
+    pub(crate) fn tags(&self, repository: &str) -> Result<Vec<String>, ImageError> {
+        let mut command = self.command(&["image", "ls", "--format", "{{.Tag}}", repository]);
+        let text = run(&mut command, None, QUERY_TIMEOUT)?.into_text()?;
+        Ok(text.lines().map(str::to_owned).collect())
     }
 
-    /// Returns the Compose files as a build reads them: merged and interpolated.
-    pub(crate) fn merged_files(
-        &self,
-        files: &[PathBuf],
-        project: &str,
-        env: &[(OsString, OsString)],
-    ) -> Result<String, ImageError> {
-        let mut command = self.compose_project(files, project, env)?;
-        command.arg("config");
-        Ok(run(&mut command, None, QUERY_TIMEOUT)?.into_text()?)
+    /// Removes a tag, and its image if that has no other tag. Fails if a container uses the image.
+    pub(crate) fn remove(&self, name: &str) -> Result<(), ImageError> {
+        let mut command = self.command(&["image", "rm", name]);
+        Ok(run(&mut command, None, QUERY_TIMEOUT)?.into_text().map(drop)?)
     }
 
-    /// Returns a Compose command for all services of a project, with only the variables in `env`.
-    fn compose_project(
-        &self,
-        files: &[PathBuf],
-        project: &str,
-        env: &[(OsString, OsString)],
-    ) -> Result<Command, ImageError> {
-        let mut command = self.compose()?;
-        command.env_clear().envs(env.iter().cloned()).env("COMPOSE_PROFILES", "*");
-        for file in files {
-            command.arg("-f").arg(file);
-        }
-        command.args(["-p", project]);
-        Ok(command)
-    }
-
-    /// Returns the Compose command: `docker compose`, or else `docker-compose`.
-    fn compose(&self) -> Result<Command, ImageError> {
-        let mut standalone = self.program.clone().into_os_string();
+    /// Returns `docker compose`, or else `docker-compose`, or `None` if neither works.
+    pub(crate) fn compose(&self) -> Result<Option<Compose>, SubprocessError> {
+        // Compose runs in another directory.
+        let program = match self.program.components().count() {
+            1 => self.program.clone(),
+            _ => std::path::absolute(&self.program).unwrap_or_else(|_| self.program.clone()),
+        };
+        let mut standalone = program.clone().into_os_string();
         standalone.push("-compose");
-        let mut reasons = Vec::new();
-        for (program, args) in [(self.program.as_os_str(), &["compose"][..]), (&standalone, &[])] {
-            let compose = || {
-                let mut command = Command::new(program);
-                command.args(args);
-                command
-            };
-            reasons.push(match Probe::run(compose().arg("version"))? {
-                Probe::Available => return Ok(compose()),
-                Probe::NotInstalled => format!("`{}` is not installed", program.to_string_lossy()),
-                Probe::Failed(error) => error.to_string(),
-            });
+        for (program, args) in [(program, &["compose"][..]), (standalone.into(), &[])] {
+            if let Probe::Available = Probe::run(Command::new(&program).args(args).arg("version"))?
+            {
+                return Ok(Some(Compose { program, args }));
+            }
         }
-        Err(ImageError::Program {
-            command: format!("{} compose", self.name()),
-            reason: reasons.join("; "),
-        })
+        Ok(None)
     }
 
     fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.args(args);
         command
+    }
+}
+
+impl Compose {
+    /// Builds a service of the Compose file `text` in `directory`, with only the variables in `env`.
+    pub(crate) fn build(
+        &self,
+        (text, directory): (&str, &Path),
+        project: &str,
+        service: &str,
+        env: &[(OsString, OsString)],
+    ) -> Result<(), ImageError> {
+        let mut command = Command::new(&self.program);
+        command.args(self.args).args(["-f", "-", "-p", project, "build", "--", service]);
+        command.current_dir(directory).env_clear().envs(env.iter().cloned());
+        // An attestation has a timestamp, which gives each cached build another ID.
+        command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
+        Ok(Subprocess::spawn(&mut command, text)?
+            .wait(Some(BUILD_TIMEOUT))?
+            .into_text()
+            .map(drop)?)
     }
 }
 
@@ -184,6 +196,18 @@ impl EngineImage {
     pub(crate) fn digest(&self) -> String {
         // Podman omits the algorithm prefix.
         format!("sha256:{}", self.id.trim_start_matches("sha256:"))
+    }
+
+    /// Returns the digest of each uncompressed layer.
+    pub(crate) fn layers(&self) -> &[String] {
+        self.root_fs.layers.as_deref().unwrap_or_default()
+    }
+
+    /// Returns a digest of the layers and the settings. Unlike the ID of an index, it does not depend on
+    /// attestations and signatures.
+    pub(crate) fn content_digest(&self) -> Option<String> {
+        let content = serde_json::json!([self.layers(), self.config, self.created]);
+        (!self.layers().is_empty()).then(|| digest(content.to_string().as_bytes()))
     }
 
     pub(crate) fn platform(&self) -> String {

@@ -1,10 +1,10 @@
 //! Looks up images in the archives that the user specified, then in the local engine, then among
 //! the images that were pulled without an engine.
 
+mod build;
 mod pull;
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -13,11 +13,13 @@ use squall_subprocess::SubprocessError;
 use crate::archive::Archive;
 use crate::budget::Budget;
 use crate::catalogue::{Catalogue, ImageConfig, ListedImage};
-use crate::engine::Engine;
+use crate::engine::{Compose, Engine};
 use crate::error::ArchiveError;
 use crate::name::ImageName;
 use crate::unpack::unpack;
 use crate::{ImageError, ImageStore, UnpackedImage};
+
+pub use build::{BuildInput, BuildSession};
 
 /// Maximum number of files per image, so that an archive cannot exhaust the disk's inodes. Large
 /// images have a few hundred thousand.
@@ -33,9 +35,8 @@ pub struct ImageFinder {
     /// The container engine programs to try, in order.
     engines: Vec<PathBuf>,
     engine: OnceLock<Result<Option<Engine>, SubprocessError>>,
+    compose: OnceLock<Result<Option<Compose>, SubprocessError>>,
     cache: Mutex<LookupCache>,
-    /// The whole environment of Compose.
-    build_env: Vec<(OsString, OsString)>,
     progress: ProgressFn,
     #[cfg_attr(not(feature = "registry"), allow(dead_code))]
     download_progress: DownloadFn,
@@ -58,7 +59,7 @@ impl ImageFinder {
             engines: vec!["docker".into(), "podman".into()],
             engine: OnceLock::new(),
             cache: Mutex::default(),
-            build_env: Vec::new(),
+            compose: OnceLock::new(),
             progress: Box::new(|_| {}),
             download_progress: Box::new(|_| {}),
             pulls: Mutex::default(),
@@ -70,26 +71,6 @@ impl ImageFinder {
     pub fn with_engines(mut self, engines: Vec<PathBuf>) -> Self {
         self.engines = engines;
         self
-    }
-
-    /// Sets the environment of builds. They inherit no other variables.
-    #[must_use]
-    pub fn with_build_env(mut self, env: Vec<(OsString, OsString)>) -> Self {
-        self.build_env = env;
-        self
-    }
-
-    /// Returns the output of `docker compose config` for a build, or `None` without an engine.
-    ///
-    /// # Errors
-    /// Fails if Compose rejects the files.
-    pub fn merged_files(
-        &self,
-        files: &[PathBuf],
-        project: &str,
-    ) -> Result<Option<String>, ImageError> {
-        let engine = self.available_engine()?;
-        engine.map(|engine| engine.merged_files(files, project, &self.build_env)).transpose()
     }
 
     /// Sets a callback that receives a progress message before each slow operation.
@@ -122,22 +103,12 @@ impl ImageFinder {
         Ok(image)
     }
 
-    /// Builds the image of a Compose service that has `build:`, using the local engine.
+    /// Like [`find`](Self::find), but searches only the archives.
     ///
     /// # Errors
-    /// Fails if no engine is available or the build fails.
-    pub fn build(&self, files: &[PathBuf], project: &str, service: &str) -> Result<(), ImageError> {
-        let engine = self.available_engine()?.ok_or_else(|| ImageError::Program {
-            command: format!("docker compose build {service}"),
-            reason: "neither Docker nor Podman is available on this machine".to_owned(),
-        })?;
-        (self.progress)(&format!(
-            "building {service} with {}: its Dockerfile runs outside the sandbox; `--no-build` prevents this",
-            engine.name()
-        ));
-        let built = engine.build(files, project, service, &self.build_env);
-        self.cache().images.clear(); // names may now refer to different images
-        built
+    /// Fails if the name is invalid, or if an archive is.
+    pub fn find_in_archives(&self, reference: &str) -> Result<Option<UnpackedImage>, ImageError> {
+        self.in_sources(&ImageName::parse(reference)?, &mut self.cache().sources)
     }
 
     /// Returns the name of the available engine: `docker` or `podman`.
@@ -197,18 +168,51 @@ impl ImageFinder {
         };
         check_platform(name, image.platform())?;
         let failed = |reason| self.store.failed(reason);
-        if let Some(unpacked) = self.store.get(&image.digest()).map_err(failed)? {
-            return Ok(Some(unpacked));
+        let id = image.digest();
+        let content = image.content_digest();
+        for digest in content.iter().chain([&id]) {
+            if let Some(unpacked) = self.store.get(digest).map_err(failed)? {
+                return Ok(Some(unpacked));
+            }
         }
+
         let size = megabytes(image.size);
         (self.progress)(&format!("saving {name} ({size}) from {}, first use only", engine.name()));
         let archive = self.store.scratch().map_err(failed)?;
-        engine.save(reference, &archive)?;
+        // Without a tag, an engine saves every image of the repository.
+        let is_id = id.trim_prefix("sha256:").starts_with(reference);
+        let has_version = reference.rsplit('/').next().is_some_and(|last| last.contains(':'));
+        let tag = if is_id || has_version { "" } else { ":latest" };
+        engine.save(&format!("{reference}{tag}"), &archive)?;
         let invalid = |error: ArchiveError| error.for_image(name);
         let archive =
             Archive::tar(archive).map_err(ArchiveError::at("saved archive")).map_err(invalid)?;
         let catalogue = Catalogue::from_archive(archive).map_err(invalid)?;
-        self.unpack_for_platform(name, &catalogue, catalogue.all())
+
+        let mut saved = Vec::from_iter(catalogue.with_id(&id));
+        // An engine may convert the image that it saves, which changes the ID.
+        if saved.is_empty() {
+            saved.extend(catalogue.named(name));
+        }
+        if saved.is_empty() && catalogue.all().count() == 1 {
+            saved.extend(catalogue.all());
+        }
+        let has_layers =
+            |it: &&ListedImage| catalogue.config(it).is_ok_and(|it| it.layers() == image.layers());
+        let content = content.filter(|_| saved.iter().all(has_layers));
+
+        let Some(unpacked) = self.unpack_for_platform(name, &catalogue, saved.into_iter())? else {
+            return Err(ImageError::Program {
+                command: format!("{} save {reference}{tag}", engine.name()),
+                reason: format!(
+                    "its archive has no image with the ID {id}; pull or build the image again"
+                ),
+            });
+        };
+        if let Some(content) = content {
+            self.store.add_alias(&content, &unpacked).map_err(failed)?;
+        }
+        Ok(Some(unpacked))
     }
 
     /// Picks the image for this machine and unpacks it, unless it is already in the store.

@@ -8,7 +8,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `finder` | the lookup order for images, and pulls |
+//! | `finder` | the lookup order for images, builds and pulls |
 //! | `name` | normalization of names such as `redis:7` |
 //! | `engine` | the Docker or Podman CLI |
 //! | `registry` | downloading an image without an engine (feature `registry`) |
@@ -35,7 +35,7 @@ mod tree;
 mod unpack;
 
 pub use error::ImageError;
-pub use finder::ImageFinder;
+pub use finder::{BuildInput, BuildSession, ImageFinder};
 pub use name::is_pullable;
 pub use store::{Cleaned, ImageStore, UnpackedImage};
 

@@ -7,7 +7,9 @@
 //! | `DIGEST.lock` | its lock file, whose mtime is the last use. It is never removed |
 //! | `DIGEST.part` | an image being unpacked or removed, or a leftover if the lock is free |
 //! | `DIGEST.is` | a symlink from another digest by which an engine identifies the image |
-//! | `name-HASH.is`, `.lock`, `.part` | for a name that was pulled without an engine: a symlink to its image, the lock of its pull, and the downloaded files |
+//! | `name-HASH.is`, `.lock`, `.part` | for a name that is built, or pulled without an engine: a symlink to the pulled image, the lock of its build or pull, and their files |
+//!
+//! The directory may have other files. The store removes only directories with these names and contents.
 //!
 //! Images with common layers share files through hard links, so such layers count once towards the
 //! size limit.
@@ -31,7 +33,7 @@ use crate::tree::share_files;
 mod lock;
 mod names;
 
-use lock::LockFile;
+pub(crate) use lock::LockFile;
 
 /// Maximum wait for another process that is unpacking or removing the same image.
 const LOCK_MAX: Duration = Duration::from_secs(30 * 60);
@@ -113,6 +115,15 @@ impl ImageStore {
     /// Returns the [digest](UnpackedImage::digest) of the image with this root directory.
     pub fn digest_of_root(root: &Path) -> Option<String> {
         Some(format!("sha256:{}", root.parent()?.file_name()?.to_str()?))
+    }
+
+    /// Returns the image with this root directory, unless it has been removed.
+    ///
+    /// # Errors
+    /// Fails if its lock file cannot be opened.
+    pub fn get_by_root(&self, root: &Path) -> Result<Option<UnpackedImage>, ImageError> {
+        let digest = Self::digest_of_root(root).unwrap_or_default();
+        self.get(&digest).map_err(|reason| self.failed(reason))
     }
 
     /// Removes all images that are not in use.
@@ -253,9 +264,33 @@ impl ImageStore {
         let mut entries = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
-            entries.extend(name.to_string_lossy().strip_suffix(".lock").map(str::to_owned));
+            let name = name.to_str().and_then(|name| name.strip_suffix(".lock"));
+            entries.extend(name.filter(|name| self.is_own(name)).map(str::to_owned));
         }
         Ok(entries)
+    }
+
+    /// Returns true if the store has created the entry with this lock file. A project has files such as
+    /// `Cargo.lock`, and another program's cache may also name its entries by digests.
+    fn is_own(&self, entry: &str) -> bool {
+        let hash = entry.trim_prefix(names::PREFIX);
+        let is_hash =
+            [32, 64].contains(&hash.len()) && hash.bytes().all(|it| it.is_ascii_hexdigit());
+        let lock = self.entry_path(entry, ".lock").symlink_metadata();
+        let has_only_an_image = |kind| {
+            let path = self.entry_path(entry, kind);
+            match fs::read_dir(&path) {
+                Ok(entries) => {
+                    let mut names = entries.flatten().map(|entry| entry.file_name());
+                    !path.is_symlink() && names.all(|name| name == "root" || name == "image.json")
+                }
+                Err(error) => error.kind() == io::ErrorKind::NotFound,
+            }
+        };
+        is_hash
+            && lock.is_ok_and(|lock| lock.is_file() && lock.len() == 0)
+            && has_only_an_image("")
+            && (hash != entry || has_only_an_image(".part"))
     }
 
     fn use_image(&self, hex: &str, lock: LockFile) -> io::Result<Option<UnpackedImage>> {

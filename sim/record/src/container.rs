@@ -27,6 +27,9 @@ pub struct ContainerInfo {
     /// Values assumed for settings that the configuration does not specify, each with its reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub assumed: Vec<String>,
+    /// True if the project builds the image, but an existing one ran. It may have older code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_rebuilt: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +47,8 @@ pub enum Implementation {
     Skipped,
 }
 
-/// The containers in which a substitute ran, so that a verdict does not cover their images.
+/// The containers whose current code a verdict may not cover, because a substitute or an existing
+/// image ran.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplacedContainers {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -55,6 +59,8 @@ pub struct ReplacedContainers {
     pub stubs: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub skipped: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_rebuilt: BTreeSet<String>,
 }
 
 impl ReplacedContainers {
@@ -63,7 +69,9 @@ impl ReplacedContainers {
             let matching = containers.iter().filter(|one| one.implementation == implementation);
             matching.map(|one| one.name.clone()).collect()
         };
+        let not_rebuilt = containers.iter().filter(|one| one.not_rebuilt);
         Self {
+            not_rebuilt: not_rebuilt.map(|one| one.name.clone()).collect(),
             emulators: names(Implementation::Emulator),
             installed: names(Implementation::RealProgram),
             stubs: names(Implementation::Stub),
@@ -77,6 +85,7 @@ impl ReplacedContainers {
         self.installed.extend(other.installed.iter().cloned());
         self.stubs.extend(other.stubs.iter().cloned());
         self.skipped.extend(other.skipped.iter().cloned());
+        self.not_rebuilt.extend(other.not_rebuilt.iter().cloned());
     }
 
     /// Returns ` (web ran as a stub; admin was skipped)`, or an empty string if there are none.
@@ -91,6 +100,11 @@ impl ReplacedContainers {
             describe(&self.installed, "ran as an installed program", "ran as installed programs"),
             describe(&self.stubs, "ran as a stub", "ran as stubs"),
             describe(&self.skipped, "was skipped", "were skipped"),
+            describe(
+                &self.not_rebuilt,
+                "ran an image that was not rebuilt",
+                "ran images that were not rebuilt",
+            ),
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
         if text.is_empty() { text } else { format!(" ({text})") }

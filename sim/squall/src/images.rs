@@ -27,9 +27,7 @@ pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup,
     permissions.pull = images::pull_policy_from_env()?;
     let is_replay = std::env::var_os(seeds::TRACE).is_some();
     let mode = if is_replay { PullMode::MissingOnly } else { PullMode::Enabled };
-    let obtain = images::lookup(permissions.clone(), mode, Arc::new(Stderr));
-    permissions.forbids_builds = true;
-    let find = images::lookup(permissions, PullMode::Disabled, Arc::new(Stderr));
+    let obtain = images::lookup(permissions, mode, Arc::new(Stderr));
     let obtained = Mutex::new(BTreeMap::new());
     Ok(ImageLookup::new(move |archives, image| {
         // Unpacking preserves the owners of files only in a user namespace, which a multi-threaded
@@ -41,9 +39,17 @@ pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup,
             };
             child::run(OBTAIN, work, drop).map_err(ImageUnavailable::Broken)?
         };
-        obtained.lock().entry(format!("{image:?}")).or_insert_with(in_child).clone()?;
-        // This lookup locks the unpacked image, so that no other process removes it.
-        find(archives, image)
+        let locked = || {
+            let found = in_child()?;
+            // The lock of the child has ended with it. This one keeps other processes from removing the image.
+            let lock = images::store().and_then(|store| store.get_by_root(&found.root));
+            let lock = lock.map_err(|error| ImageUnavailable::Broken(error.to_string()))?;
+            let removed = || format!("{} was removed from the cache; try again", image.reference);
+            Ok((found, lock.ok_or_else(|| ImageUnavailable::Broken(removed()))?))
+        };
+        let mut obtained = obtained.lock();
+        let entry = obtained.entry(format!("{archives:?} {image:?}")).or_insert_with(locked);
+        entry.clone().map(|(found, _lock)| found)
     }))
 }
 

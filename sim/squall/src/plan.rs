@@ -11,7 +11,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Selection;
 use squall_scenario::file::write::write;
 use squall_scenario::file::{Scenario, ScenarioStep};
-use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
+use squall_scenario::{ImageLookup, ManifestSource, ProgramRegistry, ScenarioPlan};
 use squall_testbed::{OpenError, Project, Testbed};
 
 use crate::cores::Permit;
@@ -32,11 +32,13 @@ pub(crate) struct Cases {
     /// The testbeds that generate faults, by the text of their scenario and services. Opening one may run the
     /// baseline.
     generators: BTreeMap<String, Testbed>,
+    /// The image lookups, by the text of their permissions. Each builds an image only once.
+    images: BTreeMap<String, ImageLookup>,
 }
 
 impl Test {
     /// Returns the programs and the images that the test can run.
-    pub(crate) fn registry(&self) -> Result<ProgramRegistry, Failure> {
+    pub(crate) fn registry(&self, cases: &mut Cases) -> Result<ProgramRegistry, Failure> {
         let mut programs = squall_platform_simulated::programs(
             squall_service::programs(),
             squall_service::validate_command,
@@ -47,8 +49,9 @@ impl Test {
         programs.permissions = self.permissions.clone();
         programs.invariants = self.invariants.clone();
         programs.view.get_or_insert_default();
-        programs.images =
-            Some(images::lookup(self.permissions.clone()).map_err(Diagnostics::from)?);
+        let lookup = images::lookup(self.permissions.clone()).map_err(Diagnostics::from)?;
+        let shared = cases.images.entry(format!("{:?}", self.permissions)).or_insert(lookup);
+        programs.images = Some(shared.clone());
         Ok(programs)
     }
 

@@ -126,7 +126,7 @@ impl Test {
         let default =
             if platform.is_some() { self.seeds.start.range() } else { self.seeds.clone() };
         let seeds = seeds::select(default, env).map_err(Diagnostics::from)?;
-        let programs = self.registry()?;
+        let programs = self.registry(cases)?;
         let faults =
             if self.fails_each_call { Vec::new() } else { self.all_faults(&programs, cases)? };
         let testbed = self.testbed(&programs, &faults, !self.fails_each_call)?;
@@ -159,7 +159,9 @@ impl Test {
     /// Traces the lost and duplicated values of a failed run, and saves its files.
     pub(crate) fn explain(&self, failure: Failure, shrinks: bool, saves_finding: bool) -> Failure {
         let Failure::Seed(mut failed) = failure else { return failure };
-        let Ok(programs) = self.registry() else { return Failure::Seed(failed) };
+        let Ok(programs) = self.registry(&mut Cases::default()) else {
+            return Failure::Seed(failed);
+        };
         let is_simulated = failed.is_simulated();
         if shrinks && is_simulated && failed.call.is_none() {
             failed = self.shrink(&programs, failed);

@@ -100,6 +100,7 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
         dns_servers: Vec::new(),
         volumes_from: Vec::new(),
         docker_sockets: Vec::new(),
+        build_section: None,
         inline_dockerfile: None,
         pre_stop: Vec::new(),
         unsupported: Vec::new(),

@@ -88,7 +88,7 @@ pub fn findings_owner(directory: &Path) -> Option<&Path> {
 }
 
 /// Returns true if a directory entry is the result of a run.
-pub(crate) fn is_output(entry: &DirEntry) -> bool {
+pub fn is_output(entry: &DirEntry) -> bool {
     if !entry.file_type().is_ok_and(|kind| kind.is_file()) {
         return has_only_findings(&entry.path());
     }

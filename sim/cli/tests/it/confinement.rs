@@ -14,12 +14,11 @@ const PHASES: &str = "phases: [{phase: all, for: 1s}]\n";
 const IDLE: &str =
     "services: {a: {image: busybox, x-squall: {use: emulator}, command: [sleep, '100']}}";
 
-/// A container engine without images. It logs its builds, and prints `merged` for `compose config`.
+/// A container engine without images. It logs the environment and the Compose file of each build.
 const ENGINE: &str = r#"#!/bin/sh
 case "$*" in
   image*) echo no such image >&2; exit 1;;
-  *' config') cat "$HOME/merged";;
-  *' build '*) env >>"$HOME/builds";;
+  *' build '*) { env; cat; } >>"$HOME/builds";;
 esac
 "#;
 
@@ -76,7 +75,6 @@ impl Project {
     fn with_build(self) -> Self {
         let compose = "services: {a: {build: ., ports: ['80:80']}}";
         self.write("../../docker", ENGINE);
-        self.write("../../merged", compose);
         self.write("compose.yaml", compose);
         self.scenario("compose: compose.yaml", PHASES);
         self
@@ -356,18 +354,26 @@ fn only_commands_that_run_a_system_build() {
 #[test]
 fn build_gets_neither_outside_paths_nor_the_environment() {
     let project = Project::new().with_build();
-    let merged = fs::read_to_string(project.home.join("merged")).unwrap();
-    // Compose can read the file differently: `context: ${HOME:-.}/.ssh`.
+    // The build of an inactive service runs if another one uses its image.
+    let based = "a: {build: {context: ., additional_contexts: {b: 'service:b'}}}";
     project.write(
-        "../../merged",
-        &format!("services: {{a: {{build: {}/.ssh}}}}", project.home.display()),
+        "compose.yaml",
+        &format!("services: {{{based}, b: {{build: keys, profiles: [x]}}}}"),
     );
-    let run = project.squall("run s.yaml");
-    assert!(combined(&run).contains("--allow-path"), "{}", out(&run));
+    project.assert_rejected("run s.yaml", "base");
     assert_eq!(project.builds(), None);
-    project.write("../../merged", &merged);
+
+    // Compose has `HOME`, so it must not interpolate anything.
+    let args = "{A: '${HOME:-unset}', B: '$${HOME}', C: '${TOKEN}', TOKEN: null}";
+    project.write(
+        "compose.yaml",
+        &format!("services: {{a: {{build: {{context: ., args: {args}}}}}}}"),
+    );
+    project.scenario("compose: compose.yaml, environment: {DOCKER_HOST: elsewhere}", PHASES);
     project.squall("run s.yaml");
-    assert!(!project.builds().unwrap().contains(SECRET));
+    let builds = project.builds().unwrap();
+    assert_contains(&builds, &[r#""A":"unset""#, r#""B":"$${HOME}""#]);
+    assert!(!builds.contains(SECRET) && !builds.contains("elsewhere"), "{builds}");
 }
 
 #[test]

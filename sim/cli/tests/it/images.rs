@@ -1,5 +1,7 @@
 //! Tests that containers run their images with all settings from the image and the manifest.
 
+mod builds;
+
 use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -433,6 +435,28 @@ fn warm_start_keeps_volume_data_written_during_the_first_startup() {
 
 #[test]
 #[needs(GUESTS, BUSYBOX)]
+fn warm_start_is_repeated_after_a_mounted_directory_has_changed() {
+    let directory = project("warm-mount");
+    let compose = "services: {db: {image: 'acme/web:1', healthcheck: {disable: true}, volumes: ['./init:/init:ro'], \
+        entrypoint: [sh, -c, 'test -e /data/schema || cat /init/* >/data/schema; cat /data/schema; exec sleep 99']}}";
+    write(&directory, "docker-compose.yml", compose);
+    let scenario = "scenario: x\nsystem: {compose: docker-compose.yml, images: [web.tar], start: warm}\n\
+        phases: [{phase: all, for: 1s}]";
+    write(&directory, "scenario.yaml", scenario);
+
+    let entries = || fs::read_dir(directory.join("store")).unwrap().count();
+    for schema in ["schema one\n", "schema two\n"] {
+        write(&directory, "init/schema.sql", schema);
+        let (text, log) = run(&directory, "", "run scenario.yaml --logs");
+        assert_contains(&(log + &text), &[schema.trim(), "warm start:"]);
+    }
+    let before = entries();
+    run(&directory, "", "run scenario.yaml --seed 7");
+    assert_eq!(entries(), before, "another seed reuses the files");
+}
+
+#[test]
+#[needs(GUESTS, BUSYBOX)]
 fn image_is_exported_from_docker() {
     let directory = project("engine");
     let script = r#"#!/bin/sh
@@ -452,8 +476,11 @@ esac
     let scenario = "scenario: x\nsystem: {compose: compose.yml}\nphases: [{phase: a, for: 1s}]";
     write(&directory, "x.yaml", scenario);
     let (text, log) = run(&directory, &docker, "run x.yaml");
-    // `api` is found under its docker-compose v1 name.
-    assert_contains(&text, &["web, api: unmodified image"]);
+    // This engine has no Compose. `api` is found under its docker-compose v1 name.
+    assert_contains(
+        &text,
+        &["web, api: unmodified image", "api ran an image that was not rebuilt"],
+    );
     assert!(log.contains("saving acme/web:1 (0 MB) from docker, first use only"), "{log}");
     // Discovery finds a working request to the exported image.
     let generated = squall(&directory, &docker, "init compose.yml --output -");
@@ -466,7 +493,7 @@ fn failed_or_forbidden_build_or_corrupt_archive_is_an_error_instead_of_a_stub() 
 case \"$*\" in
     *version) ;;
     *inspect*) echo 'No such image' >&2; exit 1 ;;
-    *) echo \"RUN make: exit code 2, with $*\" >&2; exit 1 ;;
+    *) echo \"RUN make: exit code 2, with $(cat)\" >&2; exit 1 ;;
 esac
 ";
     let scenario = "scenario: x\nsystem: {compose: compose.yml, images: [a.tar]}\nphases: [{phase: a, for: 1s}]";
@@ -481,7 +508,7 @@ esac
     let docker = write_executable(&directory, "docker", script);
     for (file, reason) in [
         ("compose.yml", "exit code 2"),
-        ("compose.yml -f dev.yml", "dev.yml"),
+        ("compose.yml -f dev.yml", r#""MODE":"dev""#),
         ("compose.yml --no-build", "forbids building"),
         ("x.yaml", "a.tar"),
     ] {

@@ -203,6 +203,28 @@ fn docker_image_id_may_be_the_digest_of_an_oci_index() {
 }
 
 #[test]
+fn saved_image_is_selected_by_its_id_among_other_tags_and_signatures() {
+    for wanted in [0, 1] {
+        let mut layout = Layout::default();
+        let images = ["0", "1"]
+            .map(|text| layout.image(vec![(hello(text), hello(text))], crate::ARCHITECTURE));
+        let empty = layout.json(&json!({}));
+        let signature = layout.json(&json!({"config": empty, "layers": []}));
+        let id = images[wanted]["digest"].as_str().unwrap().to_owned();
+
+        let directory = TestDir::new();
+        directory.write("saved.tar", tar(&layout.index(json!([signature, images[0], images[1]]))));
+        let script = RESPONSES.replace("= redis:7", "= redis").replace("redis:7", "redis:latest");
+        let docker = fake_docker(
+            &directory,
+            &script.replace("ID", &id).replace("ARCH", crate::ARCHITECTURE),
+        );
+        let finder = ImageFinder::new(directory.store(), Vec::new()).with_engines(vec![docker]);
+        assert_eq!(text_of(finder.find("redis").unwrap()), wanted.to_string());
+    }
+}
+
+#[test]
 fn unreachable_container_engine_is_ignored() {
     let directory = TestDir::new();
     let docker = fake_docker(&directory, "echo Cannot connect to the Docker daemon >&2; exit 1");

@@ -131,3 +131,25 @@ fn store_directory_is_private() {
     assert!(error.ends_with("set SQUALL_IMAGES to an empty directory"), "{error}");
     assert_eq!(mode(&directory.path().join("full")), 0o755);
 }
+
+#[test]
+fn clean_and_eviction_remove_only_the_entries_of_the_store() {
+    let directory = TestDir::new();
+    let store = directory.store();
+    let hash = "f".repeat(64);
+    let others = [
+        "Cargo.lock".to_owned(),
+        "Cargo/root/file".to_owned(),
+        "Cargo.part/file".to_owned(),
+        ".lock".to_owned(),
+        format!("{hash}.lock"),
+        format!("{hash}/file"),
+    ];
+    let others = others.map(|name| directory.write(&format!("store/{name}"), ""));
+
+    drop(add(&store, 'a', 8 * MB));
+    drop(add(&store, 'b', 8 * MB));
+    assert_eq!(store.clean().unwrap().freed_bytes, 8 * MB);
+    assert!(!contains(&store, 'a') && !contains(&store, 'b'));
+    assert!(others.iter().all(|path| path.exists()));
+}

@@ -8,6 +8,7 @@
 //! use. Addresses follow the start order, which is nondeterministic in Docker.
 
 mod addresses;
+mod build;
 mod check;
 mod guest;
 mod hooks;
@@ -243,6 +244,7 @@ fn plan_after(
     context: &PlanningContext<'_>,
 ) -> Result<ComposePlan, Diagnostics> {
     project.check_paths()?;
+    build::check_paths(project)?;
     check::network_owners(project)?;
 
     let notes = PlanningNotes::with_existing(&project.warnings, &project.ignored);

@@ -5,6 +5,7 @@
 //!
 //! Out of scope: images, Dockerfiles and mounts, which are resolved during planning.
 
+mod build;
 mod file;
 mod forms;
 mod layers;
@@ -31,6 +32,7 @@ use squall_container::{BaseDirectory, FileSource, WithOrigin, interpolate, value
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{Either, FileProblems, Located, OrderedMap, YamlNode};
 
+pub use build::ServiceBuild;
 pub use model::*;
 pub use paths::{check_merged_paths, inherited_environment};
 pub(crate) use references::inherit_mounts;
@@ -126,12 +128,8 @@ pub fn read_text(
     let file: Option<File> = problems.read(&root);
     // Cross-key validation runs only if every individual key is valid.
     let file = file.filter(|_| problems.is_empty());
-    let outside = paths::outside_paths(path, &root, &options.source).into_iter();
-    let outside =
-        outside.map(|it| (it.service, Diagnostic::at(sources.origin(it.line), it.message)));
-    let project = file.and_then(|file| {
-        project(path, (file, &root), outside.collect(), &sources, variables, options, &mut problems)
-    });
+    let project = file
+        .and_then(|file| project(path, (file, &root), &sources, variables, options, &mut problems));
 
     let mut project = problems.finish(project).map_err(|mut problems| {
         let origins = problems.0.iter_mut().filter_map(|one| one.origin.as_mut());
@@ -163,7 +161,6 @@ fn override_files(path: &str, options: &ComposeOptions) -> Vec<String> {
 fn project(
     path: &str,
     (file, root): (File, &YamlNode),
-    outside_paths: Vec<(String, Diagnostic)>,
     sources: &LineOrigins,
     variables: &BTreeMap<String, String>,
     options: &ComposeOptions,
@@ -213,12 +210,22 @@ fn project(
         networks: networks(&mut reader, file.networks),
         ignored: Vec::new(),
         warnings: Vec::new(),
-        outside_paths,
+        outside_paths: Vec::new(),
         versions,
     };
     let active = active_profiles(variables, options);
     let links = add_services(&mut project, &mut reader, services.value, root, &active);
     project.ignored = reader.ignored;
+    for outside in paths::outside_paths(path, root, &options.source) {
+        let error = Diagnostic::at(sources.origin(outside.line), outside.message);
+        let mut services = project.services.iter_mut().chain(&mut project.inactive);
+        let build =
+            services.find(|it| it.name == outside.service).and_then(|it| it.build_section.as_mut());
+        if let Some(build) = build.filter(|_| outside.key.starts_with("build.")) {
+            Arc::make_mut(build).outside_paths.push(error.clone());
+        }
+        project.outside_paths.push((outside.service, error));
+    }
     for (service, link) in links {
         add_link(&mut project, &service, link, problems);
     }
@@ -258,7 +265,10 @@ fn add_services(
         service.config = config.map(serde_json::Value::from).unwrap_or_default().into();
         owners.into_iter().for_each(|owner| service.add_implicit_dependency(owner, true));
         let is_active = |profile: &String| active.iter().any(|a| a == profile || a == "*");
-        if profiles.is_empty() || profiles.iter().any(is_active) {
+        let is_active = profiles.is_empty() || profiles.iter().any(is_active);
+        service.build_section =
+            ServiceBuild::new(&service, is_active, root, reader.variables).map(Arc::new);
+        if is_active {
             let service_links = service_links.into_iter().map(|link| reader.located(link));
             links.extend(service_links.map(|link| (name.value.clone(), link)));
             project.services.push(service);
@@ -283,6 +293,13 @@ fn ignored_keys(problems: &FileProblems, sources: &LineOrigins) -> Vec<(String, 
 /// Returns true if a build context is a URL or a Git repository instead of a local path.
 pub(crate) fn is_remote_context(context: &str) -> bool {
     context.contains("://") || context.starts_with("git@") || context.starts_with("github.com/")
+}
+
+/// Returns true if a context is a path that is relative to the Compose file.
+pub(crate) fn is_relative_context(context: &str) -> bool {
+    !is_remote_context(context)
+        && !context.starts_with(['/', '~'])
+        && !context.starts_with("service:")
 }
 
 /// Returns the project's name, reduced to the characters that Docker allows.

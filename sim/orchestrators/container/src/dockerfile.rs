@@ -8,6 +8,9 @@
 
 mod limits;
 mod lines;
+mod references;
+
+pub use references::{ImageReference, image_references};
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -19,7 +19,10 @@ use crate::values::split_plain_args;
 use crate::{ChosenProgram, ContainerImplementation, scripts};
 pub use known::{ImageKind, KnownImage, known};
 pub(crate) use known::{known_executable, known_program, match_mirror};
-pub use local::{ComposeBuild, ImageSource, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
+pub use local::{
+    BuildSecret, BuildStep, ComposeBuild, ImageSource, ImageUnavailable, LocalImage, PullPolicy,
+    WantedImage,
+};
 pub use squall_host::launch::plain_image as plain;
 
 /// The name of both the nginx emulator and the nginx executable.

@@ -19,6 +19,7 @@
 //! | `guests` | the stacks of guests at a breakpoint, a crash or a command timeout |
 //! | `startup` | the startup times of services |
 //! | `computation` | declared and undeclared long computations of guests |
+//! | `fingerprint` | the inputs of a plan, for records and cache keys |
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `failpoints` | failpoints and event counts |
@@ -46,6 +47,7 @@ mod computation;
 mod contacts;
 mod docker_api;
 mod failpoints;
+pub mod fingerprint;
 mod guest_requests;
 mod guests;
 pub mod hooks;
@@ -82,8 +84,7 @@ pub use programs::{programs, user_program, with_versions};
 pub use run::{run, run_unmasked};
 pub use shell::ShellSession;
 pub use squall_guest::{
-    GuestInputs, MountCache, become_root, check_sandbox, machine_fingerprint,
-    schema as settings_of_real_programs,
+    GuestInputs, MountCache, become_root, check_sandbox, schema as settings_of_real_programs,
 };
 
 /// Runs a command in a container, with the container's environment.

@@ -17,7 +17,6 @@ use squall_compose::plan::{ComposePlan, ContainerPlan};
 use squall_container::hosts::HostId;
 use squall_engine::{Config, Control, LineStream, ProcessExit};
 use squall_fault::Link;
-use squall_guest::{GuestInputs, MountCache};
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
@@ -30,8 +29,8 @@ use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::ContainerExec;
+use crate::fingerprint::InputDigest;
 use crate::platform::{PlatformOptions, SimulatedPlatform};
-use crate::programs::with_versions;
 use crate::run::DAY;
 
 /// The seed of the first startup.
@@ -65,31 +64,25 @@ impl BootInputs {
         Self { plan: plan.clone(), link, cpu, epoch, startup_timeout, has_sdk }
     }
 
-    /// Returns the cache key: a hash of the inputs and of the versions of the local files that they use.
-    fn key(&self) -> io::Result<String> {
-        let executable = fs::metadata(std::env::current_exe()?)?;
-        let squall = (executable.len(), executable.modified()?); // emulators have their own file formats
-        let binds = self.plan.containers.iter().flat_map(|one| one.launch.binds.values());
-        let binds = binds.filter_map(|path| fs::metadata(path).ok().filter(fs::Metadata::is_file));
-        let binds: Vec<_> = binds.map(|file| (file.len(), file.modified().ok())).collect(); // saved files include copies of these
-        let programs = with_versions(&self.plan.container_info);
-
-        let guests = self.plan.containers.iter().filter(|it| it.service.implementation.is_real());
-        let guests = guests.filter_map(|it| GuestInputs::new(&it.launch, &MountCache::default()));
-        let executables = guests.flat_map(|it| it.executables).flat_map(fs::metadata);
-        let executables =
-            Vec::from_iter(executables.map(|file| (file.len(), file.modified().ok())));
-
-        let text = format!("{self:?} {squall:?} {binds:?} {programs:?} {executables:?}");
-        Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
+    /// Returns the cache key: a hash of these settings, and of the files, images and programs of `plan`.
+    fn key(&self, plan: &ScenarioPlan) -> Option<String> {
+        let text = format!("{self:?} {}", InputDigest::new(plan)?.hash);
+        Some(format!("{:032x}", xxh3_128(text.as_bytes())))
     }
 }
 
 /// Returns a system's cached files, simulating its first startup on a cache miss.
-fn cached_files(inputs: &BootInputs, exec: ContainerExec) -> Result<UnpackedImage, Box<dyn Error>> {
+fn cached_files(
+    plan: &ScenarioPlan,
+    system: &ComposePlan,
+    exec: ContainerExec,
+) -> Result<UnpackedImage, Box<dyn Error>> {
+    let inputs = BootInputs::new(&plan.scenario, system, plan.provides_sdk());
+    let key =
+        inputs.key(plan).ok_or("the mounted directories have too many files to detect a change")?;
     let store = ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)?;
-    let name = format!("files of {}", inputs.plan.project);
-    store.add(&inputs.key()?, &name, "", |root| boot(inputs.clone(), exec, root))
+    let name = format!("files of {}", system.project);
+    store.add(&key, &name, "", |root| boot(inputs.clone(), exec, root))
 }
 
 /// Simulates a system's first startup, one day before the run, and saves its files. Returns their
@@ -165,8 +158,7 @@ impl WarmFiles {
         if plan.scenario.system.start != StartMode::Warm {
             return None;
         }
-        let files =
-            cached_files(&BootInputs::new(&plan.scenario, system, plan.provides_sdk()), exec);
+        let files = cached_files(plan, system, exec);
         journal.add_note(match &files {
             Ok(_) => "warm start: the system's first startup is not tested".to_owned(),
             Err(error) => format!(
@@ -293,7 +285,7 @@ phases: [{phase: one, for: 1s}]";
             let PlannedSystem::Compose(system) = &plan.cluster else { unreachable!() };
             let mut scenario = Scenario::clone(&plan.scenario);
             change(&mut scenario);
-            BootInputs::new(&scenario, system, false).key().unwrap()
+            BootInputs::new(&scenario, system, false).key(&plan).unwrap()
         };
         let unchanged = key_with("", |_| {});
         assert_eq!(key_with("", |_| {}), unchanged);

@@ -38,6 +38,7 @@ fn hostile() -> RunRecord {
 fn every_report_format_shows_the_date_and_how_each_container_was_run() {
     let mut record = crate::text::record();
     record.origin.containers = vec![ContainerInfo {
+        not_rebuilt: false,
         name: "cache".to_owned(),
         image: Some("redis:7".to_owned()),
         implementation: Implementation::RealProgram,

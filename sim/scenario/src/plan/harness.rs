@@ -336,7 +336,7 @@ mod tests {
         fs::write(&path, text).unwrap();
         let mut programs = ProgramRegistry::for_real_platform();
         programs.images = Some(ImageLookup::new(move |_, image| {
-            Ok(LocalImage { root: root.join(&image.reference[5..]), config: "{}".to_owned() })
+            Ok(LocalImage::new(root.join(&image.reference[5..]), "{}"))
         }));
         let plan = ScenarioPlan::open(&path, &programs).unwrap();
         TestHarness::discover(&plan).map_err(|error| error.to_string())

@@ -44,7 +44,8 @@ impl InputRecorder {
             let recorder = recorder.clone();
             programs.images = Some(ImageLookup::new(move |archives, wanted| {
                 find(archives, wanted).inspect(|image| {
-                    let built = wanted.build.as_ref().map(|build| format!("of {}", build.service));
+                    let built =
+                        wanted.build.as_ref().map(|build| format!("of {}", build.image.service));
                     let mut name = built.unwrap_or_else(|| wanted.reference.clone());
                     recorder.update(|inputs| {
                         while inputs.images.get(&name).is_some_and(|root| *root != image.root) {

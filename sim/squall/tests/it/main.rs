@@ -5,6 +5,7 @@ mod calls;
 mod clients;
 mod files;
 mod generated;
+mod images;
 mod library;
 mod parallel;
 mod real;

@@ -5,8 +5,9 @@ use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{ContainerSpec, Resolution, ResolveError, ResolvedContainer};
 use squall_host::Origin;
 
+use super::build::wanted_image;
 use super::mounts::{self, ContainerMounts};
-use super::service::{ServicePlanner, wanted_image};
+use super::service::ServicePlanner;
 use crate::project::ComposeService;
 
 /// The explicitly configured part of a container's command line, and its source location.

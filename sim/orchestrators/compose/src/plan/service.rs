@@ -1,12 +1,11 @@
 //! Plans one service: its program and process specification.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use itertools::Itertools;
 use squall_container::dockerfile::{self, DockerfileImage};
-use squall_container::images::{self, ComposeBuild, LocalImage, PullPolicy, WantedImage, bitnami};
+use squall_container::images::{self, bitnami};
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::ResolvedContainer;
 use squall_container::values::normalize_shell;
@@ -16,9 +15,9 @@ use squall_container::{
 use squall_host::launch::ServiceTopology;
 use squall_host::{Diagnostic, Files, ProcessSpec, ProgramInfo};
 
+use super::ServicePlan;
 use super::local_image::effective_healthcheck;
 use super::mounts::{self, ContainerMounts};
-use super::{ServicePlan, versions};
 use crate::project::{ComposeMount, ComposeProject, ComposeService, is_remote_context};
 
 /// Plans the services of a project.
@@ -37,7 +36,6 @@ impl ServicePlanner<'_> {
         resolved: &ResolvedContainer,
     ) -> Option<ServicePlan> {
         if let Some(local) = resolved.implementation.local_image() {
-            self.warn_stale_image(service, image, local);
             return self.plan_from_local_image(service, local, resolved);
         }
 
@@ -168,35 +166,6 @@ impl ServicePlanner<'_> {
             );
             let help = "in a list, write `- NAME=value` without quotes, or quote the whole entry";
             self.notes.warn(&service.origin, message, help);
-        }
-    }
-
-    /// Warns if a file changed after it was copied into the image.
-    fn warn_stale_image(
-        &self,
-        service: &ComposeService,
-        image: &DockerfileImage,
-        local: &LocalImage,
-    ) {
-        let discarded = PlanningNotes::default();
-        let mut copied = ContainerMounts::new(self.project, &discarded, None);
-        copied.copy(image, false);
-        let is_mounted = |path: &str| {
-            let mut mounts = service.mounts.iter();
-            mounts.any(|mount| Path::new(path).starts_with(&mount.value.target))
-        };
-        let changed = copied.files.iter().find(|(path, file)| {
-            let built = std::fs::read(local.root.join(path.trim_start_matches('/')));
-            !is_mounted(path) && built.is_ok_and(|built| built != file.content.as_bytes())
-        });
-        if let (Some((_, file)), Some(build)) = (changed, &service.build) {
-            let message = format!(
-                "{service}: the built image has an outdated copy of {file}",
-                service = service.path(),
-                file = file.shown_as
-            );
-            let help = format!("rebuild it with `docker compose build {}`", service.name);
-            self.notes.warn(&build.origin, message, help);
         }
     }
 
@@ -371,29 +340,6 @@ impl ServicePlanner<'_> {
             value.test = test;
         }
         Some(WithOrigin { value, origin })
-    }
-}
-
-/// Returns the image that a service is deployed with.
-pub(super) fn wanted_image(project: &ComposeProject, service: &ComposeService) -> WantedImage {
-    let build = |service: &ComposeService, version_args| ComposeBuild {
-        files: project.files.iter().map(PathBuf::from).collect(),
-        project: project.name.clone(),
-        service: service.name.clone(),
-        version_args,
-    };
-
-    let reference = service.image_reference(&project.name);
-    match versions::own_image(project, &reference) {
-        Some((reference, builder, args)) => WantedImage {
-            reference,
-            build: Some(build(builder, Some(args))),
-            pull: PullPolicy::Never,
-        },
-        None => {
-            let build = service.build.as_ref().map(|_| build(service, None));
-            WantedImage { reference, build, pull: service.pull_policy }
-        }
     }
 }
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
@@ -46,6 +45,8 @@ pub fn plan_versions(
         let is_absent =
             |other: &&ComposeService| project.services.iter().all(|it| it.config != other.config);
         let absent = Vec::from_iter(services.iter().filter(is_absent).cloned());
+        // Their `build` sections describe the files of another version.
+        let absent = absent.into_iter().map(|it| ComposeService { build_section: None, ..it });
         project.inactive.extend(absent);
 
         plans.push(plan_after(&plans, project, context)?);
@@ -92,23 +93,6 @@ pub fn changed_files(one: &Path, other: &Path) -> Vec<PathBuf> {
         (a, b) => a.is_ok() == b.is_ok(),
     };
     Vec::from_iter((!is_same).then(PathBuf::new))
-}
-
-/// If this version builds `reference` under a tag of its own, returns that tag, the service that builds it, and the
-/// build arguments.
-pub(super) fn own_image<'a>(
-    project: &'a ComposeProject,
-    reference: &str,
-) -> Option<(String, &'a ComposeService, BTreeMap<String, String>)> {
-    let has_own_tag =
-        project.versions.has_own_tags || project.versions.rebuilt_images.contains(reference);
-    let (builder, build) = build_of(project, reference).filter(|_| has_own_tag)?;
-
-    // The tag has no effect on a run, so the hash need not be stable.
-    let mut hasher = DefaultHasher::new();
-    (&build.context, &build.dockerfile, &build.args, &build.target).hash(&mut hasher);
-    let name = format!("{}-{}", project.name, builder.name).to_lowercase();
-    Some((format!("squall-built/{name}:{:016x}", hasher.finish()), builder, build.args))
 }
 
 /// Sets the revision of each service, and reports the changes that the simulation cannot apply.
@@ -216,14 +200,11 @@ fn has_same_image(
         }
 }
 
-/// Returns the first service that builds `reference`, with its build settings.
-fn build_of<'a>(
-    project: &'a ComposeProject,
-    reference: &str,
-) -> Option<(&'a ComposeService, ImageBuild)> {
+/// Returns the settings of the first service that builds `reference`.
+fn build_of(project: &ComposeProject, reference: &str) -> Option<ImageBuild> {
     let mut users =
         project.services.iter().filter(|it| it.image_reference(&project.name) == reference);
-    users.find_map(|service| Some((service, resolved_build(service, &project.file)?)))
+    users.find_map(|service| resolved_build(service, &project.file))
 }
 
 /// Returns the build settings of a service in the Compose file `file`, with an absolute context.
@@ -241,10 +222,7 @@ fn rebuilt_images(projects: &[ComposeProject]) -> BTreeSet<String> {
         .iter()
         .flat_map(|project| project.services.iter().map(|it| it.image_reference(&project.name)));
     let differs = |reference: &String| {
-        !projects
-            .iter()
-            .map(|project| build_of(project, reference).map(|(_, build)| build))
-            .all_equal()
+        !projects.iter().map(|project| build_of(project, reference)).all_equal()
     };
     references.filter(differs).collect()
 }

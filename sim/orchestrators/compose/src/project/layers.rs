@@ -27,6 +27,7 @@ const STRING_OR_LIST: &[&str] = &["dns", "dns_search", "env_file", "label_file",
 
 /// Keys whose lists are shorthand for a mapping.
 const BY_NAME: &[&str] = &[
+    "additional_contexts",
     "annotations",
     "args",
     "depends_on",
@@ -374,6 +375,10 @@ fn rebase(node: &mut YamlNode, directory: &str) {
     } else {
         format!("./{directory}")
     };
+    if let Some(YamlValue::Map(build)) = get_mut(node, "build") {
+        let contexts = build.iter_mut().filter(|(key, _)| key.text == "additional_contexts");
+        contexts.for_each(|(_, contexts)| rebase_contexts(contexts, &directory));
+    }
     for (key, inner) in [
         ("build", "context"),
         ("env_file", "path"),
@@ -388,6 +393,22 @@ fn rebase(node: &mut YamlNode, directory: &str) {
                 *path = format!("{directory}/{path}");
             }
         });
+    }
+}
+
+/// Prepends `directory` to the relative paths in `additional_contexts`.
+fn rebase_contexts(contexts: &mut YamlNode, directory: &str) {
+    if let YamlValue::List(items) = &mut contexts.value {
+        let entries = items.drain(..).filter_map(|item| entry("additional_contexts", item));
+        contexts.value = YamlValue::Map(entries.collect());
+    }
+    let YamlValue::Map(entries) = &mut contexts.value else { return };
+    for (_, context) in entries {
+        if let YamlValue::Text(path) = &mut context.value
+            && super::is_relative_context(path)
+        {
+            *path = format!("{directory}/{path}");
+        }
     }
 }
 

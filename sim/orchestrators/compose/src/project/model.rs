@@ -17,6 +17,8 @@ use squall_host::container::{ContainerSettings, TmpfsOptions};
 use squall_host::diagnostic::KeyPath;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
+use super::ServiceBuild;
+
 /// A parsed `docker-compose.yml`.
 #[derive(Clone, Debug)]
 pub struct ComposeProject {
@@ -49,7 +51,7 @@ pub struct VersionSettings {
     /// The directory of the current Compose file. It provides the bind mounts that this version lacks, such as
     /// a data directory that is not in Git.
     pub current_directory: Option<BaseDirectory>,
-    /// Whether every image that it builds gets a tag of its own, and not only those that the versions build differently.
+    /// Whether every image that it builds belongs to this version, and not only those that the versions build differently.
     pub has_own_tags: bool,
     /// The top-level `name`.
     pub(crate) written_name: Option<String>,
@@ -87,6 +89,11 @@ impl ComposeProject {
         }
     }
 
+    /// Returns the `build` sections of all services.
+    pub(crate) fn builds(&self) -> impl Iterator<Item = &ServiceBuild> {
+        self.services.iter().chain(&self.inactive).filter_map(|it| it.build_section.as_deref())
+    }
+
     /// Fails if an active service uses a path outside the project.
     pub fn check_paths(&self) -> Result<(), Diagnostics> {
         let is_active = |name: &String| self.services.iter().any(|service| service.name == *name);
@@ -115,6 +122,8 @@ pub struct ComposeService {
     pub config: Arc<serde_json::Value>,
     pub image: Option<WithOrigin<String>>,
     pub build: Option<WithOrigin<ImageBuild>>,
+    /// All of `build`. It remains if a scenario replaces the image, because other services may use that.
+    pub build_section: Option<Arc<ServiceBuild>>,
     /// `x-squall.use`.
     pub implementation_name: Option<String>,
     /// `build.dockerfile_inline`.

@@ -86,10 +86,11 @@ const TIME_ZONE: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
 /// Returns the part of the process environment that Compose gets. A Compose file can interpolate
 /// all of it, so it must not include credentials.
 pub fn inherited_environment() -> impl Iterator<Item = (OsString, OsString)> {
-    std::env::vars_os().filter(|(name, _)| {
-        let name = name.to_string_lossy();
-        INHERITED.contains(&&*name) || name.starts_with("LC_") || name.starts_with("_CONTAINERS_")
-    })
+    std::env::vars_os().filter(|(name, _)| is_inherited(&name.to_string_lossy()))
+}
+
+pub(super) fn is_inherited(name: &str) -> bool {
+    INHERITED.contains(&name) || name.starts_with("LC_") || name.starts_with("_CONTAINERS_")
 }
 
 /// Checks the paths in the output of `docker compose config` for `file`, which can differ from
@@ -110,7 +111,7 @@ pub fn check_merged_paths(
 /// A path that a service may not use.
 pub(super) struct OutsidePath {
     pub(super) service: String,
-    key: &'static str,
+    pub(super) key: &'static str,
     pub(super) line: u32,
     pub(super) message: String,
 }

@@ -116,6 +116,7 @@ impl ServiceReader<'_> {
             command,
             entrypoint,
             environment: self.environment(&name.value, raw.env_file, raw.environment),
+            build_section: None,
             inline_dockerfile,
             labels: self.labels(&name.value, raw.label_file, raw.labels),
             ports,

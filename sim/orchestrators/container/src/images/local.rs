@@ -49,21 +49,49 @@ impl WantedImage {
     /// Returns the name that the legacy `docker-compose` gives to the built image.
     pub fn older_reference(&self) -> Option<String> {
         let build = self.build.as_ref()?;
-        let default_name = format!("{}-{}", build.project, build.service);
-        (self.reference == default_name).then(|| format!("{}_{}", build.project, build.service))
+        let (project, service) = (&build.project, &build.image.service);
+        (self.reference == format!("{project}-{service}")).then(|| format!("{project}_{service}"))
     }
 }
 
-/// The arguments for `docker compose build`.
+/// How the project builds an image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComposeBuild {
-    /// The Compose file, followed by its overrides. Never empty.
-    pub files: Vec<PathBuf>,
+    /// The absolute path of the Compose file's directory.
+    pub directory: PathBuf,
     pub project: String,
+    /// The builds of the project's other images that this one uses, in the order in which they must run.
+    pub bases: Vec<BuildStep>,
+    pub image: BuildStep,
+    /// True if the image belongs to one of several versions of the project. Its reference then does
+    /// not identify it.
+    pub is_versioned: bool,
+}
+
+/// The build of one service. Its variables have been interpolated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BuildStep {
     pub service: String,
-    /// If set, the image belongs to one version of the project. It is always built, with these build arguments,
-    /// and its only tag is the wanted reference.
-    pub version_args: Option<BTreeMap<String, String>>,
+    /// The only tag of the built image. It is Squall's own, and depends on all other fields but `secrets`.
+    pub tag: String,
+    /// The absolute path of the context, or a URL.
+    pub context: String,
+    /// The path of the Dockerfile, relative to the context.
+    pub dockerfile: String,
+    /// The text to build instead of that file.
+    pub dockerfile_text: Option<String>,
+    /// The service's `platform`.
+    pub platform: Option<String>,
+    /// The other keys of the `build` section.
+    pub keys: serde_json::Map<String, serde_json::Value>,
+    pub secrets: BTreeMap<String, BuildSecret>,
+}
+
+/// The source of a secret that a build mounts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BuildSecret {
+    File(String),
+    Value(String),
 }
 
 /// An image that is unpacked on the local machine.
@@ -73,6 +101,8 @@ pub struct LocalImage {
     pub root: PathBuf,
     /// The `config` object of the OCI image specification (config.md), as JSON.
     pub config: String,
+    /// True if the project builds the image, but this is an existing one.
+    pub not_rebuilt: bool,
 }
 
 /// Why an image lookup returned no image.
@@ -122,9 +152,13 @@ struct ImageHealthcheck {
 }
 
 impl LocalImage {
+    pub fn new(root: impl Into<PathBuf>, config: impl Into<String>) -> Self {
+        Self { root: root.into(), config: config.into(), not_rebuilt: false }
+    }
+
     /// Returns an image without files, with which a system can be validated but not run.
     pub fn placeholder() -> Self {
-        Self { root: "/nonexistent/squall".into(), config: "{}".to_owned() }
+        Self::new("/nonexistent/squall", "{}")
     }
 
     /// Converts the image's configuration to the equivalent Dockerfile settings. `origin` is where
@@ -190,7 +224,7 @@ mod tests {
             "Entrypoint": ["tini", "--"], "ExposedPorts": {"80/tcp": {}, "53/udp": {}}, "Volumes": {"/data": {}},
             "Healthcheck": {"Test": ["CMD-SHELL", "true"], "Interval": 2000000000}, "Labels": null
         }"#;
-        let image = LocalImage { root: PathBuf::new(), config: config.to_owned() };
+        let image = LocalImage::new("", config);
         let image = image.read(&Origin::new("a.yml", 3)).unwrap();
         assert_eq!(image.env["A"], "b=c");
         assert_eq!((image.user.unwrap().value.as_str(), image.workdir.as_str()), ("app", "/srv"));
@@ -204,7 +238,7 @@ mod tests {
 
     #[test]
     fn empty_image_config_defaults_to_root_workdir() {
-        let image = LocalImage { root: PathBuf::new(), config: "{}".to_owned() };
+        let image = LocalImage::new("", "{}");
         let image = image.read(&Origin::new("a.yml", 3)).unwrap();
         assert_eq!((image.workdir.as_str(), image.user), ("/", None));
     }

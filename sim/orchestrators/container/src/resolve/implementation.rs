@@ -122,6 +122,7 @@ impl ContainerImplementation {
             program: executable.map_or(self.program(), String::as_str).to_owned(),
             version: None,
             assumed: info.assumptions.iter().cloned().chain(packages).collect(),
+            not_rebuilt: self.local_image().is_some_and(|image| image.not_rebuilt),
         }
     }
 }

@@ -63,7 +63,7 @@ impl Setup {
 
     fn with_context<T>(self, plan: impl FnOnce(&PlanningContext<'_>) -> T) -> T {
         let find = |_: &WantedImage| match self.images {
-            Some(Ok(())) => Ok(LocalImage { root: "/nonexistent".into(), config: "{}".to_owned() }),
+            Some(Ok(())) => Ok(LocalImage::new("/nonexistent", "{}")),
             Some(Err(reason)) => Err(ImageUnavailable::Broken(reason.to_owned())),
             None => Err(ImageUnavailable::Absent("pull it".to_owned())),
         };

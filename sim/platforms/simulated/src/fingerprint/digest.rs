@@ -26,24 +26,40 @@ pub(super) struct FileDetails {
     pub(super) has_installed_programs: bool,
 }
 
-/// Returns the hash, or `None` if the inputs are too many or cannot be read, or include installed
-/// programs, which can read any part of their installation.
-pub(crate) fn digest(plan: &ScenarioPlan) -> Option<u128> {
-    let (fingerprint, details) = super::collect(plan, "");
-    if details.has_installed_programs {
-        return None;
+/// A hash of all that a fingerprint covers.
+pub(crate) struct InputDigest {
+    pub(crate) hash: u128,
+    /// An installed program can read any part of its installation, which the hash does not cover.
+    has_installed_programs: bool,
+}
+
+impl InputDigest {
+    /// Returns `None` if the inputs are too many or cannot be read.
+    pub(crate) fn new(plan: &ScenarioPlan) -> Option<Self> {
+        let (fingerprint, details) = super::collect(plan, "");
+        let mut hasher = Xxh3::new();
+        // The version is the same for all builds of a commit.
+        hash_identity(&fs::metadata("/proc/self/exe").ok()?, &mut hasher);
+        Path::new(".").join(&plan.inputs.directory).canonicalize().ok()?.hash(&mut hasher);
+        (fingerprint, details.hashes).hash(&mut hasher);
+        (&plan.inputs.rendered, &plan.permissions.paths).hash(&mut hasher);
+        for name in &plan.permissions.variables {
+            (name, std::env::var_os(name)).hash(&mut hasher);
+        }
+        hash_trees(details.live.into_iter().collect(), &mut hasher)?;
+        Some(Self {
+            hash: hasher.digest128(),
+            has_installed_programs: details.has_installed_programs,
+        })
     }
+}
+
+/// Returns a hash of a plan's inputs and scenario, or `None` if it would not cover all inputs.
+pub fn digest(plan: &ScenarioPlan) -> Option<u128> {
+    let inputs = InputDigest::new(plan).filter(|inputs| !inputs.has_installed_programs)?;
     let mut hasher = Xxh3::new();
-    // The version is the same for all builds of a commit.
-    hash_identity(&fs::metadata("/proc/self/exe").ok()?, &mut hasher);
-    Path::new(".").join(&plan.inputs.directory).canonicalize().ok()?.hash(&mut hasher);
     // The options of the command have been applied to the scenario.
-    (write(&plan.scenario, ""), fingerprint, details.hashes).hash(&mut hasher);
-    (&plan.inputs.rendered, &plan.permissions.paths).hash(&mut hasher);
-    for name in &plan.permissions.variables {
-        (name, std::env::var_os(name)).hash(&mut hasher);
-    }
-    hash_trees(details.live.into_iter().collect(), &mut hasher)?;
+    (inputs.hash, write(&plan.scenario, "")).hash(&mut hasher);
     Some(hasher.digest128())
 }
 
