@@ -25,7 +25,7 @@ use crate::why::WhyArgs;
 #[derive(Debug, Parser)]
 #[command(name = "squall", version = env!("SQUALL_VERSION"), max_term_width = 100, after_help = EXAMPLES)]
 #[command(help_template = HELP_TEMPLATE)]
-#[command(mut_subcommands(|command| command.mut_args(mask_requests)))]
+#[command(mut_subcommands(|command| command.mut_args(mask_option)))]
 pub(crate) struct CliArgs {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
@@ -238,21 +238,22 @@ pub(crate) fn reject_branch(selection: &Selection) -> Result<(), CommandExit> {
     }
 }
 
-/// Gives each value of `--request` its masked form.
-fn mask_requests(arg: clap::Arg) -> clap::Arg {
-    let parse = |value: &str| Ok::<_, !>(squall_testbed::request_option(value));
-    if arg.get_id() == "requests" { arg.value_parser(parse) } else { arg }
+/// Gives each value of `--setup`, `--test` and `--request` its masked form.
+fn mask_option(arg: clap::Arg) -> clap::Arg {
+    let parse = |value: &str| Ok::<_, !>(squall_testbed::masked_option(value));
+    let may_have_credentials = ["setup", "test", "requests"].contains(&arg.get_id().as_str());
+    if may_have_credentials { arg.value_parser(parse) } else { arg }
 }
 
 /// Returns the options with which another process repeats a run. Unlike those of a printed command,
-/// they contain the credentials of `--request`.
+/// they contain credentials.
 pub(crate) fn child_options(
     invocation: &Invocation,
     selection: &Selection,
     seed: Option<u64>,
 ) -> Vec<String> {
     let mut selection = selection.clone();
-    selection.requests.iter_mut().for_each(|request| request.masked.clone_from(&request.value));
+    selection.masked_options().for_each(|option| option.masked.clone_from(&option.value));
     invocation.options(&selection, seed)
 }
 

@@ -19,6 +19,7 @@ pub(crate) fn simulate_with_traces(
         RunOptions { records_exchanges: true, records_guest_requests: true, ..run.options() };
     let mut record = run.simulate_with(&options, Arc::new(()), None)?;
     record.origin.replay = replay;
+    record.origin.replay.iter_mut().for_each(|it| run.plan.secrets.mask(&mut it.selection));
     add_build(&mut record, &run.plan, &Fingerprint::new());
 
     let requests = page::notable(&record);

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 
 use squall_record::untrusted::one_line;
 use squall_record::{
-    Invocation, PlatformKind, Replay, RunRecord, Selection, Summary, Verdict, as_operand,
+    Invocation, MaskedOption, PlatformKind, Replay, RunRecord, Selection, Summary, Verdict,
+    as_operand,
 };
 use squall_scenario::ScenarioPlan;
 use squall_testbed::PlannedRun;
@@ -76,7 +77,8 @@ fn open(given: &SelectedRun, permissions: &mut PermissionArgs) -> Result<Selecte
     let scenario = given.scenario.clone();
     // Only the variant and the seed select a run in a sweep's results.
     let variant = Selection::from_variant(wanted.variant.as_deref());
-    if *wanted != (Selection { requests: wanted.requests.clone(), ..variant }) {
+    let Selection { setup, test, requests, .. } = wanted.clone();
+    if *wanted != (Selection { setup, test, requests, ..variant }) {
         return Err(bad_input(RECORDED_OPTIONS));
     }
     let reject = |message: String| bad_input(format_args!("{}: {message}", record.display()));
@@ -91,20 +93,35 @@ fn open(given: &SelectedRun, permissions: &mut PermissionArgs) -> Result<Selecte
         ))),
     });
     let files = files.collect::<Result<_, _>>()?;
-    // A record omits the examples that have credentials.
-    let examples = if wanted.requests.is_empty() { &replay.selection } else { wanted };
-    let requests = examples.requests.clone();
     permissions.restrict(&replay.invocation);
     let mut run = SelectedRun {
         file: ResolvedFile { path: as_operand(path), note: None },
-        selection: Selection { requests, files, ..replay.selection },
+        selection: Selection { files, ..replay.selection },
         seed: replay.seed,
         scenario: None,
         expected: Some(expected),
     };
     let command = run.replay(&permissions.invocation(), run.seed).command("run");
     run.file.note = Some(format!("replaying: {}", one_line(&command, TEXT_CHARS_MAX)));
+    restore_credentials(&mut run.selection, wanted).map_err(bad_input)?;
     Ok(run)
+}
+
+/// Replaces the recorded options that omit credentials with those of the command line.
+fn restore_credentials(recorded: &mut Selection, given: &Selection) -> Result<(), &'static str> {
+    let is_masked = |option: &MaskedOption| option.value.starts_with(MaskedOption::PREFIX);
+    if !given.requests.is_empty() {
+        recorded.requests.clone_from(&given.requests);
+    }
+    if !given.setup.is_empty() {
+        recorded.setup.iter().any(is_masked).ok_or(RECORDED_OPTIONS)?;
+        recorded.setup.clone_from(&given.setup);
+    }
+    if given.test.is_some() {
+        recorded.test.iter().any(is_masked).ok_or(RECORDED_OPTIONS)?;
+        recorded.test.clone_from(&given.test);
+    }
+    Ok(())
 }
 
 /// Validates the value of `--expect-trace`.

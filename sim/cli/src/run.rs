@@ -74,7 +74,8 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
         return experiments::run(args, context, &testbed, &fingerprint, started);
     }
 
-    let replay = args.run.replay(&context.invocation, Some(seed));
+    let mut replay = args.run.replay(&context.invocation, Some(seed));
+    plan.secrets.mask(&mut replay.selection);
     let second = args.check_determinism.then(|| SecondRun::start(&replay));
     let second = second.transpose().map_err(simulator_error)?;
     let trace = second.as_ref().map(SecondRun::first_trace).or(args.trace.clone());
@@ -206,7 +207,8 @@ fn report_discovery_run(
     mut record: RunRecord,
     plan: Option<&ScenarioPlan>,
 ) -> CommandResult {
-    let replay = args.run.replay(&context.invocation, args.run.seed);
+    let mut replay = args.run.replay(&context.invocation, args.run.seed);
+    plan.iter().for_each(|plan| plan.secrets.mask(&mut replay.selection));
     record.origin.fingerprint =
         plan.map(|it| replay::check_fingerprint(args, it)).unwrap_or_default();
     record.origin.build = Some(origin::build_info());

@@ -161,7 +161,10 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
     });
     for (path, is_named, selection) in selected {
         let file = path.display().to_string();
-        if scenarios.iter().any(|other| other.file == file && other.selection == selection) {
+        if scenarios
+            .iter()
+            .any(|other| other.file == file && other.selection.variant == selection.variant)
+        {
             continue;
         }
 
@@ -199,7 +202,8 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();
         let fingerprint =
             if is_saved { fingerprint::compute(plan, crate::VERSION) } else { Fingerprint::new() };
-        scenarios.push(SweepScenario { file, selection, testbed, fingerprint });
+        scenarios
+            .push(SweepScenario { fingerprint, ..SweepScenario::new(&path, &selection, testbed) });
     }
 
     match (is_valid, scenarios.is_empty()) {

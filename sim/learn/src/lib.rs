@@ -40,7 +40,7 @@ test_main!();
 
 pub use collection::{ProbeActivity, WRITES_PER_SAMPLE};
 pub use example::{ExampleRequest, ExampleResponse};
-pub use openapi::{ApiDocument, MARKER_PREFIXES, derive, find};
+pub use openapi::{ApiDocument, GENERATED_PASSWORD, MARKER_PREFIXES, derive, find};
 pub use replay::derive_from_examples;
 
 /// Sends requests to the system under test.

@@ -26,7 +26,7 @@ mod writes;
 
 use std::collections::BTreeMap;
 
-pub use body::MARKER_PREFIXES;
+pub use body::{MARKER_PREFIXES, PASSWORD as GENERATED_PASSWORD};
 pub use document::ApiDocument;
 pub use find::find;
 

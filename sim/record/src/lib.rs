@@ -119,7 +119,7 @@ pub use replay::{Invocation, Replay, TestReplay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use scope::{Access, Scope};
-pub use selection::{RequestOption, Selection, option_words};
+pub use selection::{MaskedOption, Selection, option_words};
 pub use signature::{Signature, Symptom};
 pub use squall_fault::{
     ContactKind, Fault, FaultClass, HostFault, KubectlVerb, LinkFault, ProcessAction, ProcessSignal,

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Branch;
 use crate::calls::CallFault;
+use crate::text::{EditText, TextEditor, TextKind};
 
 /// Selects a variant, the system and the workload of a scenario file.
 ///
@@ -43,16 +44,16 @@ pub struct Selection {
     /// (repeatable); replaces the scenario's `setup`
     #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub setup: Vec<String>,
+    pub setup: Vec<MaskedOption>,
     /// Run a command in a service as the workload, such as 'tests: pytest -x'
     #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub test: Option<String>,
+    pub test: Option<MaskedOption>,
     /// Derive writes from an example: a curl command, a HAR file, an OpenAPI file or URL, or tests
     /// as 'SERVICE: COMMAND' (repeatable)
     #[cfg_attr(feature = "clap", arg(long = "request", value_name = "EXAMPLE"))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub requests: Vec<RequestOption>,
+    pub requests: Vec<MaskedOption>,
     /// Merge this Compose file over the others (repeatable); the first one is the default FILE
     #[cfg_attr(feature = "clap", arg(short = 'f', long = "file", value_name = "FILE"))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -78,16 +79,26 @@ pub struct Selection {
     pub call_fault: Option<CallFault>,
 }
 
-/// A value of `--request`. Commands, records and comparisons use only `masked`.
+/// A value of `--setup`, `--test` or `--request`. Commands, records and comparisons use only `masked`.
 #[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
-pub struct RequestOption {
+pub struct MaskedOption {
     pub value: String,
-    /// The value, or a description of it if it contains credentials.
+    /// The value, or [`Self::PREFIX`] and a description if it contains credentials.
     pub masked: String,
 }
 
+impl MaskedOption {
+    /// The start of a value whose credentials are omitted. No valid value starts with it.
+    pub const PREFIX: &str = "*** ";
+}
+
 impl Selection {
+    /// Returns the values that may contain credentials.
+    pub fn masked_options(&mut self) -> impl Iterator<Item = &mut MaskedOption> {
+        self.setup.iter_mut().chain(&mut self.test).chain(&mut self.requests)
+    }
+
     /// Selects the base scenario or one of its variants.
     pub fn from_variant(variant: Option<&str>) -> Self {
         Self { variant: variant.map(str::to_owned), ..Self::default() }
@@ -117,7 +128,8 @@ impl Selection {
             call_fault,
         } = self;
 
-        let requests = Vec::from_iter(requests.iter().cloned().map(String::from));
+        let [setup, test, requests] = [setup, test.as_slice(), requests]
+            .map(|options| Vec::from_iter(options.iter().cloned().map(String::from)));
         let branch = branch.map(|branch| branch.to_string());
         let call_fault = call_fault.as_ref().map(CallFault::to_string);
         let options = [
@@ -144,31 +156,41 @@ impl Selection {
     }
 }
 
-impl From<String> for RequestOption {
+impl EditText for Selection {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        for MaskedOption { masked, .. } in self.masked_options() {
+            if let Some(edited) = editor(masked.trim_prefix(MaskedOption::PREFIX), TextKind::Data) {
+                *masked = format!("{}{edited}", MaskedOption::PREFIX);
+            }
+        }
+    }
+}
+
+impl From<String> for MaskedOption {
     fn from(value: String) -> Self {
         Self { masked: value.clone(), value }
     }
 }
 
-impl From<RequestOption> for String {
-    fn from(option: RequestOption) -> Self {
+impl From<MaskedOption> for String {
+    fn from(option: MaskedOption) -> Self {
         option.masked
     }
 }
 
-impl Ord for RequestOption {
+impl Ord for MaskedOption {
     fn cmp(&self, other: &Self) -> Ordering {
         self.masked.cmp(&other.masked)
     }
 }
 
-impl PartialOrd for RequestOption {
+impl PartialOrd for MaskedOption {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for RequestOption {
+impl PartialEq for MaskedOption {
     fn eq(&self, other: &Self) -> bool {
         self.masked == other.masked
     }

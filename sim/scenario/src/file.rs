@@ -166,7 +166,17 @@ pub struct Scenario {
     /// A test template that is declared in the file.
     pub commands: Vec<TestCommand>,
     pub antithesis: AntithesisSettings,
+    /// The variables that planning substitutes for `${NAME}` in commands.
+    pub secrets: Vec<Located<String>>,
+    /// Values for the variables that the project does not define, such as the credentials of
+    /// `--request`. Planning adds those of `secrets`. A file cannot set this.
+    pub supplied: client::ClientEnvironment,
 }
+
+/// The variables that replace the passwords of commands in a saved scenario. A number may follow.
+pub(crate) const SETUP_PASSWORD: &str = "SETUP_PASSWORD";
+pub(crate) const TEST_PASSWORD: &str = "TEST_PASSWORD";
+pub(crate) const COMMAND_PASSWORD: &str = "COMMAND_PASSWORD";
 
 /// The first key of every scenario file.
 pub const FIRST_KEY: &str = "scenario";
@@ -283,6 +293,36 @@ impl Scenario {
             });
             phase.length.workload().into_iter().chain(steps)
         })
+    }
+
+    /// Returns the words of every command, each with the name for a variable that replaces its password.
+    pub(crate) fn commands_mut(&mut self) -> Vec<(&'static str, &mut Vec<String>)> {
+        let setup = self.system.setup.iter_mut().map(|it| (SETUP_PASSWORD, &mut it.command));
+        let mut all = Vec::from_iter(setup);
+        let mut others = Vec::from_iter(self.commands.iter_mut().map(|it| &mut it.command));
+        others.extend(self.generated_workload.iter_mut().map(|it| &mut it.client));
+        for property in &mut self.properties {
+            if let PropertyCondition::Command { exec, .. } = &mut property.condition {
+                others.push(&mut exec.command);
+            }
+        }
+        for phase in &mut self.phases {
+            if let PhaseLength::Workload(exec) = &mut phase.length {
+                all.push((TEST_PASSWORD, &mut exec.command));
+            }
+            for step in &mut phase.steps {
+                if let StepAction::Exec(exec) = &mut step.action {
+                    others.extend([&mut exec.command, &mut exec.undo]);
+                }
+            }
+            for fault in phase.explore.iter_mut().flat_map(|budget| &mut budget.faults) {
+                if let explore::ExploreFault::Command(fault) = fault {
+                    others.extend([&mut fault.run, &mut fault.undo]);
+                }
+            }
+        }
+        all.extend(others.into_iter().map(|words| (COMMAND_PASSWORD, words)));
+        all
     }
 
     /// Returns the workloads of the phases, and then the top-level workload.

@@ -13,7 +13,9 @@
 //! | `mounted` | finds the secrets in mounted files |
 //! | `names` | the names that denote secrets, and the values that are common words |
 //! | `pattern` | the encodings of a secret, and where each is masked |
+//! | `settings` | the values that are masked whatever their names |
 //! | `source_line` | the lines of a file that an error may display |
+//! | `variables` | replaces the credentials in a scenario with `${NAME}` |
 //!
 //! Out of scope: secrets that a program hashes or encrypts, and generated ones outside `http`.
 
@@ -24,13 +26,17 @@ mod http;
 mod mounted;
 mod names;
 mod pattern;
+mod settings;
 mod source_line;
 #[cfg(test)]
 mod tests;
+mod variables;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 
 use regex::Regex;
 use squall_host::diagnostic::{DiagnosticKind, PathSegment};
@@ -54,6 +60,8 @@ pub struct Secrets {
     public_names: BTreeSet<String>,
     /// The checks that the scenario names. They are not masked, so that its references still match.
     check_names: BTreeSet<String>,
+    /// The canonical paths of the environment files, and of the files that define secrets.
+    files: BTreeSet<PathBuf>,
 }
 
 impl Secrets {
@@ -91,11 +99,18 @@ impl Secrets {
         errors
     }
 
+    /// Returns true if the project uses this file for secrets or variables. `path` is canonical.
+    pub fn is_source(&self, path: &Path) -> bool {
+        self.files.contains(path)
+    }
+
     fn new(collected: SecretCollector, check_names: BTreeSet<String>) -> Self {
-        let SecretCollector { values, public_names, .. } = collected;
+        let SecretCollector { values, mut settings, public_names, files, .. } = collected;
+        settings.retain(|value, _| !values.contains_key(value) && !public_names.contains(value));
         let mut patterns: BTreeMap<String, Vec<SecretPattern>> = BTreeMap::new();
-        for (value, placeholder) in &values {
-            for pattern in SecretPattern::all(value, placeholder, &public_names) {
+        for (value, placeholder) in values.iter().chain(&settings) {
+            for mut pattern in SecretPattern::all(value, placeholder, &public_names) {
+                pattern.is_setting = settings.contains_key(value);
                 patterns.entry(pattern.prefix().to_owned()).or_default().push(pattern);
             }
         }
@@ -103,7 +118,7 @@ impl Secrets {
         // If the expression exceeds the size limit, try every position.
         let compile = || Regex::new(&alternatives.join("|")).or_else(|_| Regex::new("(?s).")).ok();
         let prefixes = if patterns.is_empty() { None } else { compile() };
-        Self { patterns, prefixes, public_names, check_names }
+        Self { patterns, prefixes, public_names, check_names, files }
     }
 
     fn edit(&self, text: &str, kind: TextKind) -> Option<String> {
@@ -119,11 +134,21 @@ impl Secrets {
         }
     }
 
-    /// Replaces the longest match at each position. Returns `None` if nothing matches.
+    /// Returns `None` if nothing matches.
     fn replace(&self, text: &str, may_be_truncated: bool) -> Option<String> {
-        let prefixes = self.prefixes.as_ref()?;
         let mut masked = String::new();
         let mut copied = 0;
+        for (range, placeholder) in self.find(text, may_be_truncated) {
+            masked.extend([&text[copied..range.start], placeholder]);
+            copied = range.end;
+        }
+        (copied > 0).then(|| masked + &text[copied..])
+    }
+
+    /// Returns the longest match at each position, with its placeholder. The ranges are disjoint.
+    fn find(&self, text: &str, may_be_truncated: bool) -> Vec<(Range<usize>, &str)> {
+        let mut found: Vec<(Range<usize>, &str)> = Vec::new();
+        let Some(prefixes) = &self.prefixes else { return found };
         let mut next = 0;
         while let Some(start) = prefixes.find_at(text, next).map(|found| found.start()) {
             let keys = (1..=PREFIX_BYTES).filter_map(|length| text.get(start..start + length));
@@ -135,13 +160,14 @@ impl Secrets {
             });
             match matches.min_by_key(|(range, pattern)| (Reverse(range.end), pattern.text.len())) {
                 Some((range, pattern)) => {
-                    masked.extend([&text[copied..range.start.max(copied)], &pattern.placeholder]);
-                    (copied, next) = (range.end, range.end);
+                    let previous_end = found.last().map_or(0, |(previous, _)| previous.end);
+                    next = range.end;
+                    found.push((range.start.max(previous_end)..range.end, &pattern.placeholder));
                 }
                 None => next = text.ceil_char_boundary(start + 1),
             }
         }
-        (copied > 0).then(|| masked + &text[copied..])
+        found
     }
 }
 

@@ -107,6 +107,8 @@ impl Test {
             finding: None,
             allow_ineffective_faults: false,
             has_library_checks: false,
+            secrets: Vec::new(),
+            supplied: Default::default(),
             properties: Vec::new(),
             default_properties: Default::default(),
             recovery: Some(Recovery::default()),

@@ -279,6 +279,8 @@ fn digest(source: &SweepScenario, file: &Scenario) -> String {
     if !file.experiments().is_empty() {
         scenario.select_experiments(&file.experiments());
     }
+    // A hash would confirm a guessed password.
+    source.testbed.base().conceal_commands(&mut scenario);
     scenario.name.clear();
     (scenario.description, scenario.seed, scenario.allow_failure) = (None, None, None);
 
@@ -290,7 +292,9 @@ fn digest(source: &SweepScenario, file: &Scenario) -> String {
     system.implementations.values_mut().for_each(|program| program.settings = None);
 
     let mut text = if scenario.is_generated() {
-        let requests = Vec::from_iter(requests.iter().map(|it| &it.masked));
+        let [setup, requests] =
+            [setup, requests].map(|all| Vec::from_iter(all.iter().map(|it| &it.masked)));
+        let test = test.as_ref().map(|it| &it.masked);
         format!("{explore} {setup:?} {test:?} {requests:?} {implementations:?}")
     } else {
         format!("{explore} {}", write(&scenario, ""))

@@ -28,7 +28,8 @@ impl SweepScenario {
     /// Creates a scenario without a fingerprint.
     pub fn new(file: &Path, selection: &Selection, testbed: Testbed) -> Self {
         let file = file.display().to_string();
-        let selection = selection.clone();
+        let mut selection = selection.clone();
+        testbed.base().secrets.mask(&mut selection);
         Self { file, selection, testbed, fingerprint: Fingerprint::new() }
     }
 

@@ -87,6 +87,9 @@ impl DefaultScenario {
     pub fn scenario(&self, project: &Project, is_simulated: bool) -> Result<Scenario, Diagnostics> {
         let result = self.discovery.scenario(&self.plan, is_simulated);
         let mut scenario = result.map_err(|errors| self.plan.secrets.masked_errors(errors))?;
+        if !project.selection.requests.is_empty() {
+            self.plan.conceal_requests(&mut scenario, squall_learn::GENERATED_PASSWORD);
+        }
         if project.selection.explore {
             scenario.replace_experiments();
             scenario.roles.clear();

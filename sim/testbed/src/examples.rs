@@ -1,4 +1,4 @@
-//! Reads the values of `--request`.
+//! Reads the values of `--request`, and masks the credentials in options.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -9,14 +9,11 @@ use squall_discovery::{ExampleDocument, Examples};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_learn::ApiDocument;
 use squall_learn::source::{SourceRequest, parse_curl, parse_har};
-use squall_record::{RequestOption, Selection};
+use squall_record::{MaskedOption, Selection};
 use squall_scenario::file::Located;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, Secrets};
 
 use crate::project::{directory, plan, service_command};
-
-/// The start of a masked value.
-const MASKED: &str = "***";
 
 const USAGE: &str =
     "write --request 'curl -d name=x localhost:8000/orders' or --request 'tests: pytest'";
@@ -31,16 +28,52 @@ pub(crate) struct ProjectExamples {
     files: Vec<PathBuf>,
 }
 
-/// Returns a value of `--request`. If it contains credentials, its masked form has only the method
-/// and the path, because the shell's quoting can hide a credential from a search.
-pub fn request_option(value: &str) -> RequestOption {
+/// Returns a value of `--setup`, `--test` or `--request`. The shell's quoting can hide a credential
+/// from a search, so the masked form has the unquoted words of a command, and only the method and
+/// the path of a request.
+pub fn masked_option(value: &str) -> MaskedOption {
+    let is_request = is_curl(value) || document_url(value).is_some();
+    let masked = if is_request { masked_request(value) } else { masked_command(value) };
+    let masked =
+        masked.map_or_else(|| value.to_owned(), |it| format!("{}{it}", MaskedOption::PREFIX));
+    MaskedOption { value: value.to_owned(), masked }
+}
+
+fn masked_request(value: &str) -> Option<String> {
     let requests = parse_curl(value, &mut |_| Ok(String::new())).unwrap_or_default();
     let requests = Vec::from_iter(requests.into_iter().chain(document_url(value)));
-    let masked = credentials(&requests).and(requests.first()).map(|first| {
-        let path = first.request.path.split('?').next().unwrap_or_default();
-        format!("{MASKED} {} {path}", first.request.method)
-    });
-    RequestOption { value: value.to_owned(), masked: masked.unwrap_or_else(|| value.to_owned()) }
+    let secrets = credentials(&requests)?;
+    let first = &requests.first()?.request;
+    let path = first.path.split('?').next().unwrap_or_default();
+    Some(format!("{} {}", first.method, secrets.masked(path)))
+}
+
+fn masked_command(value: &str) -> Option<String> {
+    let (text, words) = match service_command(value) {
+        Ok(exec) => {
+            let line = exec.script().map_or_else(|| exec.command_line(), str::to_owned);
+            (format!("{}: {line}", exec.target.value), exec.command)
+        }
+        Err(_) => (value.to_owned(), vec![value.to_owned()]),
+    };
+    let masked = Secrets::of_command(&words).masked(&text);
+    (masked != Secrets::default().masked(&text)).then_some(masked)
+}
+
+/// Fails if a value is from a record or a printed command that omits its credentials.
+pub(crate) fn check_unmasked(name: &str, option: &MaskedOption) -> Result<(), Diagnostic> {
+    if !option.value.starts_with(MaskedOption::PREFIX) {
+        return Ok(());
+    }
+    let message = format!("`{name} '{}'` omits credentials", option.value);
+    let help = format!(
+        "pass the original `{name}` again; to avoid this, write `$NAME` for each credential"
+    );
+    Err(Diagnostic::new(message).help(help))
+}
+
+fn is_curl(value: &str) -> bool {
+    value.trim().trim_start_matches(['$', ' ']).starts_with("curl ")
 }
 
 pub(crate) fn credentials(requests: &[SourceRequest]) -> Option<Secrets> {
@@ -62,7 +95,9 @@ impl ProjectExamples {
         let system = scenario.clone();
         let directory = directory(Path::new(&*system.file));
         let source = &programs.source(directory);
-        for (number, RequestOption { value, .. }) in (1..).zip(&selection.requests) {
+        for (number, option) in (1..).zip(&selection.requests) {
+            check_unmasked("--request", option)?;
+            let value = &option.value;
             let invalid =
                 |error: String| Diagnostic::new(format!("invalid `--request` {number}: {error}"));
             if read.add(value.trim(), source).map_err(invalid)? {
@@ -98,14 +133,9 @@ impl ProjectExamples {
             self.files.push(path.into());
             read_file(Path::new(path), source).map_err(|error| format!("{path}: {error}"))
         };
-        let document = if value.starts_with(MASKED) {
-            return Err(format!(
-                "`{value}` omits a request with credentials; pass that request again. To avoid \
-                 this, put the command in a file, or write `$NAME` for each credential"
-            ));
-        } else if let Some(url) = document_url(value).filter(|_| !is_file) {
+        let document = if let Some(url) = document_url(value).filter(|_| !is_file) {
             ExampleDocument::Url(Box::new(url))
-        } else if is_file || value.trim_start_matches(['$', ' ']).starts_with("curl ") {
+        } else if is_file || is_curl(value) {
             let text = if is_file { read(value)? } else { value.to_owned() };
             if let Err(not_openapi) = ApiDocument::parse("", value, &text) {
                 let requests = match parse_har(&text) {

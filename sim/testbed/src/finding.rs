@@ -13,11 +13,12 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use squall_container::ProjectBoundary;
 use squall_record::{Selection, Signature, Summary};
+use squall_scenario::file::client::ClientEnvironment;
 use squall_scenario::file::{SavedFinding, is_scenario};
-use squall_scenario::{Scenario, ScenarioPlan};
-use squall_view::output::FINDINGS;
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+use squall_view::output::{FINDINGS, findings_owner};
 
-use crate::Project;
+use crate::{Project, project};
 pub(crate) use acceptance::accepted_failures;
 pub use faults::FaultTarget;
 
@@ -104,6 +105,20 @@ pub fn system_options(file: &Path, selection: &Selection) -> Vec<String> {
     let files = others.map(|it| format!("--file {}", it.trim_prefix(directory).display()));
     let profiles = BTreeSet::from_iter(&selection.profiles);
     files.chain(profiles.iter().map(|name| format!("--profile {name}"))).collect()
+}
+
+/// Returns the passwords that a finding omits from the commands that it has copied from its source.
+pub(crate) fn source_credentials(
+    scenario: &Scenario,
+    programs: &ProgramRegistry,
+) -> Option<ClientEnvironment> {
+    let saved = scenario.finding.as_ref().filter(|_| !scenario.secrets.is_empty())?;
+    let directory = project::directory(Path::new(&*scenario.file));
+    let name = Path::new(&saved.source).file_name()?;
+    let path = findings_owner(directory).unwrap_or(directory).join(name);
+    let source = programs.open_scenario(&path, saved.variant.as_deref()).ok();
+    // Planning reports the variables that are still missing.
+    Some(project::plan(source.filter(|it| !it.is_generated())?, programs).ok()?.credentials())
 }
 
 /// Reads the findings of the system that `selection` selects in a scenario file, sorted by name.

@@ -48,7 +48,7 @@ mod versions;
 
 pub use calls::NoCalls;
 pub use discovery::DefaultScenario;
-pub use examples::request_option;
+pub use examples::masked_option;
 pub use frontend::Frontend;
 pub use guards::real_registry;
 pub use platform::{PlatformError, RealPlatform};

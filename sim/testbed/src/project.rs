@@ -5,14 +5,17 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics};
-use squall_record::Selection;
+use squall_record::{MaskedOption, Selection};
+use squall_scenario::file::client::ClientEnvironment;
 use squall_scenario::file::{
     ComposeSelection, ExecStep, ScenarioProgram, ServiceCommand, parse_command,
 };
-use squall_scenario::{PlannedSystem, ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
+use squall_scenario::{
+    PlannedSystem, ProgramRegistry, Scenario, ScenarioPlan, Secrets, TestHarness,
+};
 
 use crate::controls::ControlCache;
-use crate::examples::ProjectExamples;
+use crate::examples::{ProjectExamples, check_unmasked};
 use crate::finding::{self, FindingFile};
 use crate::{Frontend, OpenError, PlannedRun, upgrade};
 
@@ -50,11 +53,23 @@ impl Project {
         programs: &ProgramRegistry,
         frontend: Arc<dyn Frontend>,
     ) -> Result<Self, Diagnostics> {
+        Self::read_supplied(file, selection, programs, frontend, &ClientEnvironment::default())
+    }
+
+    /// Like [`Self::read`], for a file that was saved with these [`Scenario::supplied`] values.
+    pub fn read_supplied(
+        file: &Path,
+        selection: &Selection,
+        programs: &ProgramRegistry,
+        frontend: Arc<dyn Frontend>,
+        supplied: &ClientEnvironment,
+    ) -> Result<Self, Diagnostics> {
         let mut programs = programs.clone();
         programs.view.get_or_insert_default();
         upgrade::allow(&mut programs, selection);
         let programs = &programs;
         let (mut scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
+        scenario.supplied.extend(supplied.clone());
         upgrade::prepare(&mut scenario, selection)?;
         let mut planned = plan(scenario.clone(), programs)?;
         if let (PlannedSystem::Compose(compose), Some(name)) =
@@ -218,17 +233,18 @@ pub(crate) fn read_scenario(
 
     let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
+    scenario.supplied = finding::source_credentials(&scenario, programs).unwrap_or_default();
     for entry in implementations {
         let (name, program) = use_entry(entry).map_err(|error| invalid("--use", entry, error))?;
         scenario.system.implementations.insert(name.to_owned(), ScenarioProgram::named(0, program));
     }
 
     if !setup.is_empty() {
-        let commands = setup.iter().map(|text| match service_command(text) {
-            Ok(ExecStep { target, command, .. }) => Ok(ServiceCommand { service: target, command }),
-            Err(error) => Err(invalid("--setup", text, &error)),
+        let commands = setup.iter().map(|option| {
+            let ExecStep { target, command, .. } = command_option("--setup", option)?;
+            Ok(ServiceCommand { service: target, command })
         });
-        scenario.system.setup = commands.collect::<Result<_, _>>()?;
+        scenario.system.setup = commands.collect::<Result<_, Diagnostic>>()?;
     }
     if *explore && scenario.budgets().next().is_none() {
         scenario.replace_experiments();
@@ -236,7 +252,7 @@ pub(crate) fn read_scenario(
 
     let examples = ProjectExamples::read(&mut scenario, selection, programs)?;
     if let Some(test) = test {
-        let workload = service_command(test).map_err(|error| invalid("--test", test, &error))?;
+        let workload = command_option("--test", test)?;
         let service = workload.target.value.clone();
         let directory = directory(file);
         if scenario.use_test(workload, directory, &programs.source(directory))? {
@@ -280,6 +296,14 @@ pub(crate) fn service_command(text: &str) -> Result<ExecStep, String> {
         return Err("expected a service and a command, such as 'tests: pytest -x'".to_owned());
     }
     Ok(ExecStep::new(service.to_owned().into(), command))
+}
+
+fn command_option(name: &str, option: &MaskedOption) -> Result<ExecStep, Diagnostic> {
+    check_unmasked(name, option)?;
+    service_command(&option.value).map_err(|error| {
+        let secrets = Secrets::of_command(std::slice::from_ref(&option.value));
+        invalid(name, &secrets.masked(&option.value), &secrets.masked(&error))
+    })
 }
 
 fn invalid(option: &str, value: &str, error: &str) -> Diagnostic {

@@ -11,7 +11,6 @@ use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::controls::ControlCache;
-use crate::examples::credentials;
 use crate::finding::FindingFile;
 use crate::guards::{guard, real_registry};
 use crate::images::{self, PullMode};
@@ -252,12 +251,9 @@ impl Testbed {
         self.0.has_expensive_start
     }
 
-    /// Returns true if `--request`, `--setup` or `--test` has put a credential into the scenario.
-    pub fn has_credential_in_options(&self) -> bool {
-        let Selection { requests, setup, test, .. } = &self.0.selection;
-        credentials(&self.0.examples.examples.requests).is_some()
-            || requests.iter().any(|it| it.masked != it.value)
-            || setup.iter().chain(test).any(|it| self.base().secrets.masked(it) != *it)
+    /// See [`Frontend::print`].
+    pub fn print(&self, line: &str) {
+        self.0.frontend.print(line);
     }
 
     /// Returns true if any phase has an `explore` budget.

@@ -85,7 +85,7 @@ fn clap_definition_is_valid() {
 #[test]
 fn child_process_gets_the_credentials_of_a_request() {
     let curl = "curl -u ann:hunter2x -d name=x localhost:8080/orders";
-    let requests = vec![squall_testbed::request_option(curl)];
+    let requests = vec![squall_testbed::masked_option(curl)];
     let invocation = Invocation::default();
     let selection = Selection { requests, ..Selection::default() };
     assert_eq!(invocation.options(&selection, None), ["--request", "*** POST /orders"]);

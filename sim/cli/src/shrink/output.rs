@@ -9,6 +9,7 @@ use squall_scenario::file::{Located, relocate};
 use squall_scenario::{Scenario, ScenarioPlan};
 use squall_sweep::finding::{self, Destination};
 use squall_sweep::shrink::RunResult;
+use squall_testbed::{OpenError, Project, Testbed};
 use squall_view::output::{OutputFormat, findings_owner};
 
 use super::Shrink;
@@ -67,6 +68,7 @@ pub(super) fn check_paths(
     let mut relocated = scenario.clone();
     relocate::relocate(&mut relocated, input, path);
     Scenario::read_as(shown.as_str().into(), &write(&relocated, ""), None, &programs.invariants)
+        .map(|read| Scenario { supplied: scenario.supplied.clone(), ..read })
         .and_then(|read| ScenarioPlan::new(read, path.parent().unwrap_or(Path::new("")), &programs))
         .map(drop)
         .map_err(|errors| {
@@ -146,10 +148,14 @@ impl Shrink<'_> {
 }
 
 impl ShrunkFile {
-    /// Runs the file as `squall run` does.
+    /// Runs the file as `squall run` does once its variables are set.
     pub(super) fn replay(&self) -> RunResult {
-        self.context
-            .simulated(&self.path, &Selection::default())
+        let Context { programs, frontend, .. } = &self.context;
+        let selection = Selection::default();
+        let supplied = &self.scenario.supplied;
+        Project::read_supplied(&self.path, &selection, programs, frontend.clone(), supplied)
+            .map_err(OpenError::from)
+            .and_then(Testbed::open)
             .and_then(|testbed| Ok(testbed.plan(None)?))
             .map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
     }

@@ -52,6 +52,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
     })?;
 
     let mut replay = args.run.replay(&context.invocation, Some(run.seed));
+    run.plan.secrets.mask(&mut replay.selection);
     replay.selection.branch = result.last_without_failure;
     check_stdout(print(
         args.format,

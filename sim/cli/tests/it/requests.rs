@@ -155,7 +155,7 @@ fn unverified_write_is_inconclusive_and_its_credentials_are_not_recorded() {
     assert_contains(&text, &["no write example could be verified", "'*** POST /orders'"]);
     assert!(!text.contains("squall init") && !text.contains("are sent to"), "{text}");
     assert!(!(text + &read(&project, "run.json")).contains("hunter2x"));
-    assert_contains(&run(&project, "run run.json", 254), &["pass that request again"]);
+    assert_contains(&run(&project, "run run.json", 254), &["pass the original `--request` again"]);
     run(&project, &format!("run run.json {option}"), 2);
 }
 

@@ -335,18 +335,6 @@ fn findings_are_neither_read_nor_saved_through_a_symlink_that_leaves_the_project
 }
 
 #[test]
-fn credential_in_an_option_is_not_saved() {
-    let project = nginx_directory("findings-credential", &[]);
-    set_steps(&project, "{at: 1s, kill: web, for: 2s}");
-    let setup = "web: curl -s -H 'Authorization: Bearer hunter2x7hunter2x7' http://localhost/";
-    for command in [&["shrink"][..], &["sweep", "--seeds", "0..1", "--shrink"]] {
-        let output = squall(&project, &[command, &["s.yaml", "--setup", setup]].concat());
-        assert_contains(&err(&output), &["not saved", "contains a credential"]);
-    }
-    assert!(!project.join("squall").exists() && !project.join("s-shrunk.yaml").exists());
-}
-
-#[test]
 fn failure_in_the_first_experiment_of_a_series_is_saved_with_the_same_trace() {
     let head = HEAD.replace("invariants: [no-failed-request]\n", "");
     let phases = EXPERIMENTS

@@ -6,8 +6,8 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::common::{
-    assert_contains, directory, directory_with, err, expect_status, out, out_json, read, squall,
-    write,
+    assert_contains, command, directory, directory_with, err, expect_status, nginx_directory, out,
+    out_json, read, squall, write,
 };
 
 /// Every secret contains `hunter`. `OUTPUT` is what a hostile program prints.
@@ -206,4 +206,116 @@ phases:
             assert_eq!(text.contains("matches 2 commands"), status != 0, "{text}");
         }
     }
+}
+
+/// Loses its items when it is killed, requires every credential of `REQUEST`, and logs them.
+const API: &str = r#"
+import json, socketserver
+
+items = []
+
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        method, path, _ = self.rfile.readline().decode().split()
+        lines = iter(lambda: self.rfile.readline().decode().strip(), "")
+        headers = {name.lower(): value for name, value in (line.split(": ", 1) for line in lines)}
+        data = self.rfile.read(int(headers.get("content-length", 0)))
+        status = 200 if path.startswith("/items") else 404
+        if method == "POST":
+            sent = [headers.get("x-api-key"), headers.get("cookie"), path]
+            print(sent, flush=True)
+            status = 201 if sent == ["hunter-1", "sid=hunter-2", "/items?token=hunter-3"] else 401
+            items.extend([json.loads(data)] * (status == 201))
+        text = json.dumps(items)
+        head = f"HTTP/1.0 {status} X\r\nContent-Type: application/json\r\nContent-Length: {len(text)}"
+        self.wfile.write(f"{head}\r\n\r\n{text}".encode())
+
+socketserver.TCPServer.allow_reuse_address = True
+socketserver.TCPServer(("0.0.0.0", 8000), Handler).serve_forever()
+"#;
+
+const REQUEST: &str = r#"curl -H 'X-Api-Key: hunter-1' -b sid=hunter-2 --json '{"name":"tea"}' 'localhost:8000/items?token=hunter-3'"#;
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn credentials_of_a_request_are_variables_in_a_scenario_and_in_a_finding() {
+    let compose = "services:
+  api:
+    image: example/api
+    x-squall: {use: installed}
+    command: [python3, -S, /app/api.py]
+    environment: {CLIENT_ACCESS: hunter-1}
+    volumes: ['./app:/app']
+    ports: ['8000:8000']";
+    let files = [("compose.yaml", compose), ("app/api.py", API), ("example.curl", REQUEST)];
+    let project = directory_with("secrets-of-a-request", &files);
+    let help = "--allow-env SID_COOKIE --allow-env TOKEN`";
+    let text = run(&project, "init --output - --request example.curl", 0);
+    assert_contains(&text, &["${CLIENT_ACCESS}", "sid=${SID_COOKIE}", "token=${TOKEN}", help]);
+
+    let line = "run . --request example.curl";
+    let finding = "squall/findings/kill-api.yaml";
+    assert_contains(&run(&project, line, 1), &["new: ", finding, help]);
+    assert_safe(finding, &read(&project, finding));
+    assert_contains(&run(&project, &format!("run {finding}"), 254), &["`TOKEN` is not set"]);
+
+    write(&project, finding, &(read(&project, finding) + "accepted: it is a cache\n"));
+    assert_contains(
+        &run(&project, &format!("{line} --experiment 'kill api' --record run.json"), 0),
+        &["it is a cache"],
+    );
+    assert_safe("the record", &read(&project, "run.json"));
+    write(&project, ".env", "SID_COOKIE=hunter-2\nTOKEN=hunter-3");
+    run(&project, &format!("run {finding}"), 1);
+}
+
+/// Returns a project in which two experiments follow `steps`, and the first one fails.
+fn failing_site(name: &str, steps: &str) -> std::path::PathBuf {
+    let scenario = format!(
+        "scenario: s
+system: {{compose: docker-compose.yml}}
+clients: [{{name: load, get: 'http://localhost:8080/', rate: 2/s}}]
+phases:
+  - {{phase: start, for: 1s, steps: [{steps}]}}
+  - {{experiment: kill, for: 3s, steps: [{{kill: web, for: 2s}}], expect: {{success: 100%}}}}
+  - {{experiment: calm, for: 1s}}"
+    );
+    nginx_directory(name, &[("s.yaml", &scenario)])
+}
+
+#[test]
+fn password_in_an_option_is_in_no_report_or_file() {
+    let project = failing_site("secrets-of-setup", "");
+    write(&project, ".env", "PEPPER=hunter-of-the-project");
+    let setup = "--setup 'web: echo --password hunter-1' --setup 'web: echo hunter-of-the-project'";
+    let reports = "--record run.json --html run.html --markdown run.md --junit run.xml";
+    let finding = "squall/findings/s-kill.yaml";
+    let text = run(&project, &format!("run s.yaml {setup} {reports}"), 1);
+    assert_contains(&text, &["new: ", "--allow-env SETUP_PASSWORD`"]);
+    assert_contains(&run(&project, &format!("run s.yaml {setup}"), 1), &["ongoing: "]);
+    run(&project, &format!("sweep s.yaml {setup} --seeds 1 --output sweep.json"), 1);
+    run(&project, &format!("shrink s.yaml {setup} --max-runs 1 --output shrunk.yaml"), 1);
+    run(&project, &format!("init s.yaml {setup} --seed 1 --output seed.yaml"), 0);
+    let files = "run.json run.html run.md run.xml sweep.json shrunk.yaml seed.yaml";
+    for file in files.split(' ').chain([finding]) {
+        assert!(!read(&project, file).contains("hunter"), "{file}");
+    }
+    assert_contains(&read(&project, finding), &["${SETUP_PASSWORD}", "${PEPPER}"]);
+
+    let mut replay = command(&project, &["run", finding, "--allow-env", "SETUP_PASSWORD"]);
+    assert_eq!(replay.env("SETUP_PASSWORD", "hunter-1").output().unwrap().status.code(), Some(1));
+    run(&project, &format!("run s.yaml {setup} --experiment kill --record one.json"), 1);
+    assert_contains(&run(&project, "run one.json", 254), &["pass the original `--setup` again"]);
+    run(&project, &format!("run one.json {setup}"), 1);
+    run(&project, "run s.yaml --test 'echo --password hunter-1'", 254);
+}
+
+#[test]
+fn finding_omits_the_password_of_a_step_and_reads_it_from_its_source() {
+    let step = "{exec: {target: web, command: 'echo --token hunter-1 && true'}}";
+    let project = failing_site("secrets-of-a-step", step);
+    let finding = "squall/findings/s-kill.yaml";
+    assert!(!run(&project, "run s.yaml", 1).contains("omits credentials"));
+    assert_safe(finding, &read(&project, finding));
+    run(&project, &format!("run {finding}"), 1);
 }

@@ -18,7 +18,7 @@ use crate::step::UUID;
 pub const MARKER_PREFIXES: [&str; 6] = ["squall", "SQUALL", "Squall ", "sq", "SQ", "70"];
 
 /// The password of the users that the workload creates.
-pub(crate) const PASSWORD: &str = "Gen3rated-by-Squall!";
+pub const PASSWORD: &str = "Gen3rated-by-Squall!";
 
 /// Maximum length of a generated string or array.
 const LENGTH_MAX: usize = 1024;

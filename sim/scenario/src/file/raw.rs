@@ -122,6 +122,9 @@ pub(super) struct RawScenario {
     /// this off. Default: if the scenario has commands but no clients or invariants, the services in
     /// which no command runs; otherwise none.
     negative_control: Option<SingleOrMany<Located<String>>>,
+    /// The variables whose values replace `${NAME}` in commands, before a shell reads them. They have
+    /// the same sources as those of clients, and are masked. Default: none.
+    secrets: Option<SingleOrMany<Located<String>>>,
 }
 
 /// The expected result of a run.
@@ -236,6 +239,8 @@ pub(super) fn read(
         control: None,
         commands: form.commands.into_iter().map(Into::into).collect(),
         antithesis: form.antithesis,
+        secrets: form.secrets.map(|names| names.0).unwrap_or_default(),
+        supplied: Default::default(),
         file,
     };
     read_chaos_documents(&mut scenario.phases, problems);
@@ -416,6 +421,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         }),
         exits: OrderedMap(scenario.exits.clone()),
         negative_control: scenario.negative_control.clone().map(SingleOrMany),
+        secrets: (!scenario.secrets.is_empty()).then(|| SingleOrMany(scenario.secrets.clone())),
         default_properties: non_default(
             Default::default(),
             scenario.default_properties.clone(),

@@ -1,9 +1,9 @@
-//! Resolves the environment variables that clients use.
+//! Resolves the environment variables that clients and commands use.
 //!
 //! `system.environment` overrides `.env`, as it does for Compose files, so that the clients and the
 //! system get the same values. The process environment supplies the remaining variables, but only
 //! those that the user allows: a client sends them to the project's own programs. The
-//! containers' variables have the lowest precedence.
+//! containers' variables follow, and last the values that Squall has itself replaced with variables.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -26,38 +26,49 @@ pub(super) fn resolve(
     problems: &mut FileProblems,
 ) {
     let path = dotenv_path(scenario, directory);
-    for client in &mut scenario.clients {
-        let names = client.environment_names();
-        if names.is_empty() {
-            continue;
+    let is_unused = scenario.clients.iter().all(|client| client.environment_names().is_empty());
+    if is_unused && scenario.secrets.is_empty() {
+        return;
+    }
+    let Some(mut defined) = problems.take(read_dotenv(&path, source, &scenario.system.environment))
+    else {
+        return;
+    };
+    defined.extend(scenario.system.environment.clone());
+
+    let file = scenario.file.clone();
+    let supplied = scenario.supplied.clone();
+    let mut lookup = |name: String, first_line: u32| {
+        // A test that has no project files is the user's own code.
+        let is_allowed = allowed.contains(&name) || !source.is_confined();
+        let inherited = || std::env::var(&name).ok().filter(|_| is_allowed);
+        let value = defined.get(&name).cloned().or_else(inherited);
+        let value = value.or_else(|| containers.get(&name).cloned());
+        let value = value.or_else(|| supplied.get(&name).map(str::to_owned));
+        if value.is_none() {
+            let message = format!("the environment variable `{name}` is not set");
+            let help =
+                format!("add it to {}, or export it and pass `--allow-env {name}`", path.display());
+            let line = find_use(&file, source, first_line, &name);
+            problems.add_with_help(line.unwrap_or(first_line), message, help);
         }
+        Some((name, value?))
+    };
 
-        let Some(mut defined) =
-            problems.take(read_dotenv(&path, source, &scenario.system.environment))
-        else {
-            return;
-        };
-        defined.extend(scenario.system.environment.clone());
-
-        let values = names.into_iter().filter_map(|name| {
-            // A test that has no project files is the user's own code.
-            let is_allowed = allowed.contains(&name) || !source.is_confined();
-            let inherited = || std::env::var(&name).ok().filter(|_| is_allowed);
-            let value = defined.remove(&name).or_else(inherited);
-            let value = value.or_else(|| containers.get(&name).cloned());
-            if value.is_none() {
-                let message = format!("the environment variable `{name}` is not set");
-                let help = format!(
-                    "add it to {}, or export it and pass `--allow-env {name}`",
-                    path.display()
-                );
-                let line = find_use(&scenario.file, source, client.name.line, &name);
-                problems.add_with_help(line.unwrap_or(client.name.line), message, help);
-            }
-            Some((name, value?))
-        });
+    for client in &mut scenario.clients {
+        let names = client.environment_names().into_iter();
+        let values = names.filter_map(|name| lookup(name, client.name.line));
         client.environment = ClientEnvironment::new(values.collect());
     }
+
+    let secrets = scenario.secrets.iter().filter_map(|name| lookup(name.value.clone(), name.line));
+    let secrets = BTreeMap::from_iter(secrets);
+    for word in scenario.commands_mut().into_iter().flat_map(|(_, words)| words) {
+        for (name, value) in &secrets {
+            *word = word.replace(&format!("${{{name}}}"), value);
+        }
+    }
+    scenario.supplied.extend(secrets);
 }
 
 impl ScenarioPlan {

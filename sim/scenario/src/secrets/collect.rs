@@ -20,8 +20,9 @@ use super::Secrets;
 use super::forms;
 use super::mounted::FileKind;
 use super::names::{is_identifier_name, is_plural, is_public_name, is_secret_name, is_word_of};
+use super::settings::{dsn_password, opaque_parts};
 use crate::file::write::write;
-use crate::file::{Scenario, SystemManifests};
+use crate::file::{COMMAND_PASSWORD, SETUP_PASSWORD, Scenario, SystemManifests, TEST_PASSWORD};
 use crate::plan::{ManifestSource, PlannedSystem};
 
 /// The placeholder of a secret that has no name.
@@ -58,7 +59,7 @@ impl Secrets {
         }
         systems.iter().for_each(|system| collector.scan_system(system));
         // A signature quotes output. Masking more of that output would change the signature.
-        let scanned = Scenario {
+        let mut scanned = Scenario {
             expected_failures: Vec::new(),
             allow_failure: None,
             finding: None,
@@ -67,10 +68,27 @@ impl Secrets {
         if let Ok(root) = squall_yaml::parse(&scenario.file, &write(&scanned, "")) {
             collector.scan_node("", &root);
         }
+        scanned.commands_mut().iter().for_each(|(_, words)| collector.scan_own_command(words));
+        for name in &scenario.secrets {
+            collector.add(scenario.supplied.get(name).unwrap_or_default(), UNNAMED);
+        }
         let properties = scenario.properties.iter().map(|property| &property.name);
         let allowed = scenario.allow_failure.iter().flat_map(|allowed| &allowed.checks.0);
         let checks = properties.chain(allowed).chain(&scenario.expected_failures);
         Self::new(collector, checks.map(|name| name.value.clone()).collect())
+    }
+
+    /// Collects the secrets in the arguments of a command.
+    pub fn of_command(words: &[String]) -> Self {
+        let mut collector = SecretCollector::default();
+        collector.scan_own_command(words);
+        Self::new(collector, BTreeSet::new())
+    }
+
+    pub(super) fn of_variables(variables: &BTreeMap<String, String>) -> Self {
+        let mut collector = SecretCollector::default();
+        variables.iter().for_each(|(name, value)| collector.add_named(name, value));
+        Self::new(collector, BTreeSet::new())
     }
 
     /// Collects the secrets of a file or a directory of manifests that has no plan, and of the
@@ -91,7 +109,11 @@ impl Secrets {
 pub(super) struct SecretCollector {
     /// The placeholder of each secret.
     pub(super) values: BTreeMap<String, String>,
+    /// The same for the values that are masked only because of their length.
+    pub(super) settings: BTreeMap<String, String>,
     pub(super) public_names: BTreeSet<String>,
+    /// See [`Secrets::is_source`].
+    pub(super) files: BTreeSet<PathBuf>,
     /// The variables for interpolation.
     variables: BTreeMap<String, String>,
     /// The kind of the file that is being scanned.
@@ -141,9 +163,25 @@ impl SecretCollector {
     /// Scans an environment file, and returns its variables.
     pub(super) fn scan_env_file(&mut self, text: &str) -> BTreeMap<String, String> {
         let variables = self.scan_assignments(text, true);
-        variables.iter().for_each(|(name, value)| self.scan_setting(name, value));
+        for (name, value) in &variables {
+            self.scan_setting(name, value);
+            self.add_setting(name, value);
+        }
         self.scan_text(text);
         variables
+    }
+
+    /// Records the long parts of a value whose name does not show whether it is secret.
+    pub(super) fn add_setting(&mut self, name: &str, value: &str) {
+        // Reports need the names of databases, users and hosts.
+        if is_public_name(name) && !value.contains(char::is_whitespace) && !value.contains('/') {
+            return;
+        }
+        for part in opaque_parts(value).into_iter().filter(|part| !is_reference(part)) {
+            let is_named = part == value.trim() && !name.is_empty();
+            let placeholder = if is_named { format!("${{{name}}}") } else { UNNAMED.to_owned() };
+            self.settings.entry(part.to_owned()).or_insert(placeholder);
+        }
     }
 
     /// Runs `scan` and discards the public names that it finds. A public name limits the masking of
@@ -191,6 +229,9 @@ impl SecretCollector {
         self.variables.extend(overrides.clone());
         for (path, text) in &files {
             let documents = yaml_documents(path, text);
+            if documents.iter().any(|root| text_at(root, "kind") == Some("Secret")) {
+                self.files.extend(source.find(path).canonicalize());
+            }
             let scan = |collector: &mut Self| {
                 collector.scan_file(path, text);
                 for document in &documents {
@@ -340,8 +381,10 @@ impl SecretCollector {
     /// Scans a Compose file's `secrets`, `configs`, `env_file` and bind mounts, and a
     /// kustomization's generators. Planning does not necessarily read their files.
     fn scan_secret_objects(&mut self, root: &YamlNode, source: &FileSource, base: &BaseDirectory) {
-        let read = |path: &str| {
+        let mut files = Vec::new();
+        let mut read = |path: &str| {
             let path = base.resolve(path);
+            files.extend(source.find(&path).canonicalize());
             let lossy =
                 || Some(String::from_utf8_lossy(&source.read_bytes(&path).ok()?).into_owned());
             source.read_text(&path).ok().or_else(lossy)
@@ -377,6 +420,13 @@ impl SecretCollector {
             }
         }
 
+        for generator in items(root.get("configMapGenerator")) {
+            for path in items(generator.get("envs")).iter().filter_map(YamlNode::text) {
+                self.scan_env_file(&read(path).unwrap_or_default());
+            }
+        }
+        self.files.extend(files);
+
         let mut paths = BTreeSet::new();
         for (name, config) in entries(root.get("configs")) {
             let field = |key| text_at(config, key).map(|text| self.interpolated(text));
@@ -404,7 +454,7 @@ impl SecretCollector {
         paths.iter().for_each(|path| self.scan_mount(source, path));
     }
 
-    /// Records the passwords in URLs, ODBC connection strings and SQL, and PEM private keys.
+    /// Records the passwords in URLs, connection strings and SQL, and PEM private keys.
     pub(super) fn scan_text(&mut self, text: &str) {
         forms::sql_passwords(text).for_each(|password| self.add(password, UNNAMED));
         for (name, rest) in text.split(';').skip(1).filter_map(|pair| pair.split_once('=')) {
@@ -412,6 +462,8 @@ impl SecretCollector {
                 self.add(rest.split(['\n', '"', '\'', ',', '}']).next().unwrap_or(rest), UNNAMED);
             }
         }
+        let words = text.split(|c: char| c.is_whitespace() || "\"'".contains(c));
+        words.filter_map(dsn_password).for_each(|password| self.add(password, UNNAMED));
         for url in text.split("://").skip(1) {
             let Some((userinfo, host)) = split_authority(url) else {
                 continue;
@@ -438,7 +490,13 @@ impl SecretCollector {
     }
 
     fn add_named(&mut self, name: &str, value: &str) {
-        self.add(value, &format!("${{{name}}}"));
+        // A command's check keeps its masked name when the user defines the variable of its password.
+        let stem = name.trim_end_matches(|c: char| c == '_' || c.is_ascii_digit());
+        if [SETUP_PASSWORD, TEST_PASSWORD, COMMAND_PASSWORD].contains(&stem) {
+            self.add(value, UNNAMED);
+        } else {
+            self.add(value, &format!("${{{name}}}"));
+        }
         // The value may be a connection string or a configuration file.
         self.scan_text(value);
         self.scan_arguments(value.split(|c: char| c.is_whitespace() || c == ';'));
@@ -447,11 +505,8 @@ impl SecretCollector {
     /// Records a secret. The first name takes precedence.
     pub(super) fn add(&mut self, value: &str, placeholder: &str) {
         let value = value.trim();
-        // A reference to an unknown variable is not a value.
-        let is_reference = (value.contains("${") && value.ends_with('}'))
-            || (value.starts_with("$(") && value.ends_with(')'));
         if !value.is_empty()
-            && !is_reference
+            && !is_reference(value)
             && self.values.get(value).is_none_or(|known| known == UNNAMED)
         {
             self.values.insert(value.to_owned(), placeholder.to_owned());
@@ -470,6 +525,12 @@ impl SecretCollector {
         let replaced = replaced.filter(|replaced| replaced.unset.is_empty());
         replaced.map_or_else(|| text.to_owned(), |replaced| replaced.text)
     }
+}
+
+/// Returns true for a reference to an unknown variable, which is not a value.
+fn is_reference(value: &str) -> bool {
+    (value.contains("${") && value.ends_with('}'))
+        || (value.starts_with("$(") && value.ends_with(')'))
 }
 
 /// Returns the user information and the host of a URL without its scheme. The password may contain

@@ -3,6 +3,7 @@
 use squall_container::values::split_args;
 
 use super::collect::{SecretCollector, UNNAMED};
+use super::http::{CredentialMasker, may_have_credentials};
 use super::names::is_secret_name;
 
 /// The arguments that precede a password but do not name it, by the start of the program's name.
@@ -29,6 +30,30 @@ enum PasswordForm {
 }
 
 impl SecretCollector {
+    /// Scans a command of the scenario, which may also contain a request or inline code.
+    pub(super) fn scan_own_command(&mut self, words: &[String]) {
+        self.scan_command(&Vec::from_iter(words.iter().map(String::as_str)));
+        let mut masker = None;
+        let mut pending = words.to_vec();
+        while let Some(word) = pending.pop() {
+            self.scan_text(&word);
+            if !may_have_credentials(&word) {
+                continue;
+            }
+            for (range, _) in masker.get_or_insert_with(CredentialMasker::new).in_text(&word) {
+                let is_quoted = word[..range.start].ends_with(['"', '\'']);
+                let value = &word[range];
+                // A script is scanned again as separate words.
+                let is_code = value.contains(|c: char| c.is_whitespace() || "'()[{".contains(c));
+                if !value.contains('$') && (is_quoted || !is_code) {
+                    self.add(value, UNNAMED);
+                }
+            }
+            pending
+                .extend(split_args(&word).ok().filter(|all| all.len() > 1).into_iter().flatten());
+        }
+    }
+
     /// Scans each line of a shell script as a command.
     pub(super) fn scan_script(&mut self, script: &str) {
         for line in script.replace("\\\n", " ").lines() {
@@ -51,6 +76,15 @@ impl SecretCollector {
                 self.scan_tokens(word);
             }
         }
+        // After a user name, `-p` is a password unless it is a port or a path.
+        if words.iter().any(|word| ["-u", "--user", "--username"].contains(word))
+            && !words.iter().any(|word| is_program(word, "mysql mariadb"))
+            && let Some([_, password]) = words.array_windows().find(|[option, _]| *option == "-p")
+            && !password.starts_with(['$', '`', '-', '/', '.'])
+            && password.contains(char::is_alphabetic)
+        {
+            self.add(password, UNNAMED);
+        }
         for (programs, options, form) in PASSWORD_OPTIONS {
             let Some(start) = words.iter().position(|word| is_program(word, programs)) else {
                 continue;
@@ -71,9 +105,10 @@ impl SecretCollector {
         for word in words.filter(|word| !word.is_empty()) {
             let option = std::mem::replace(&mut previous, word);
             let is_script = ["-c", "-ec", "CMD-SHELL"].contains(&option) && word.contains(' ');
-            let is_value = option.starts_with("--")
-                && !option.starts_with("--no-")
+            let is_value = !option.starts_with("--no-")
                 && !option.contains('=')
+                // In `mysql -ppassword shop`, the option has its value.
+                && (option.starts_with("--") || ["-password", "-pass", "-token"].contains(&option))
                 && !word.starts_with('-')
                 && is_secret_name(option);
             let pair = if is_value { Some((option, word)) } else { word.split_once('=') };
@@ -82,8 +117,8 @@ impl SecretCollector {
                 && !is_script
                 && !name.contains(' ')
                 && is_secret_name(name)
-                && !value.contains(['(', '['])
-                && !value.starts_with('$')
+                && (name.starts_with('-') || !value.contains(['(', '[']))
+                && !value.starts_with(['$', '[', '`'])
             {
                 self.add(value.trim_matches(['"', '\'']), UNNAMED);
             }

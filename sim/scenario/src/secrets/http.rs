@@ -12,13 +12,18 @@ use squall_record::untrusted::printable;
 
 use super::Secrets;
 use super::collect::{SecretCollector, UNNAMED};
-use super::names::is_credential_name;
+use super::forms::tokens;
+use super::names::{is_credential_name, is_identifier_name};
+use super::variables::Credential;
 
 /// Shorter credentials are masked only where they are named, because they may be ordinary text.
 const REPEATED_BYTES_MIN: usize = 8;
 
 /// The same for cookies, which also hold user names and preferences.
 const REPEATED_COOKIE_BYTES_MIN: usize = 16;
+
+/// In a request that is saved, a shorter cookie without a recognized name is a preference.
+const SAVED_COOKIE_BYTES_MIN: usize = 8;
 
 const SCHEMES: [&str; 4] = ["Basic ", "Bearer ", "Digest ", "Token "];
 
@@ -29,11 +34,10 @@ const FIELD: &str = r#"(?x-u)
     | (?<name> [\w.%\[\]-]+ )
       (?: \\*["']? [\ \t]* (?: : \s* | = [\ \t]* )
         | ["'] (?: \s+ [\w-]+ = "[\w\ -]*" )*? \s+ (?: value | content ) =
-        | "\n\n )"#;
+        | "\r?\n\r?\n )"#;
 
-/// A JSON Web Token, or the password in a URL.
-const UNNAMED_CREDENTIAL: &str =
-    r"(?-u:\b(eyJ[\w-]{8,}(?:\.[\w-]*){0,4}))|://[^\s/:@]*:([^\s/@]+)@";
+/// A JSON Web Token, or the password in a URL or in `app:PASSWORD@tcp(db)/app`.
+const UNNAMED_CREDENTIAL: &str = r"(?-u:\b(eyJ[\w-]{8,}(?:\.[\w-]*){0,4}))|://[^\s/:@]*:([^\s/@]+)@|(?-u:\w):([^\s:]+)@(?:tcp|unix)\(";
 
 /// Replaces credentials with `***`, both where they are named and wherever else their values occur
 /// in the exchanges. The project's own secrets are masked later, with the rest of the record.
@@ -55,18 +59,17 @@ pub fn mask_credentials(exchanges: &mut BTreeMap<usize, HttpExchange>) {
 
 /// Replaces the named credentials in response bodies with `***`.
 pub fn mask_body_credentials<'a>(bodies: impl IntoIterator<Item = &'a mut String>) {
-    // Compiling the patterns would slow down every run of a sweep.
-    let may_have_credentials = |body: &&mut String| {
-        body.contains("eyJ")
-            || body.contains('@')
-            || body
-                .split(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
-                .any(is_credential_name)
-    };
     let mut masker = None;
-    for body in bodies.into_iter().filter(may_have_credentials) {
+    for body in bodies.into_iter().filter(|body| may_have_credentials(body)) {
         *body = masker.get_or_insert_with(CredentialMasker::new).mask_text(body);
     }
+}
+
+/// A quick test that avoids compiling the patterns, which would slow down every run of a sweep.
+pub(super) fn may_have_credentials(text: &str) -> bool {
+    text.contains("eyJ")
+        || text.contains('@')
+        || text.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(is_credential_name)
 }
 
 impl Secrets {
@@ -75,35 +78,94 @@ impl Secrets {
     pub fn of_requests<'a>(
         requests: impl IntoIterator<Item = (&'a [(String, String)], [&'a str; 2])>,
     ) -> Option<Self> {
-        let mut masker = CredentialMasker::new();
-        let mut found = SecretCollector::default();
-        for (headers, texts) in requests {
-            headers.iter().for_each(|(name, value)| drop(masker.mask_header(name, value)));
-            texts.iter().for_each(|text| drop(masker.mask_text(text)));
+        let masker = CredentialMasker::new();
+        let mut values = Vec::new();
+        for (headers, [path, body]) in requests {
+            let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
+            let texts = [(path, masker.in_url(path)), (body, masker.in_text(body))];
+            for (text, found) in headers.chain(texts) {
+                values.extend(found.into_iter().map(|(range, _)| &text[range]));
+            }
         }
-        for value in &masker.masked {
+        let mut found = SecretCollector::default();
+        for value in values {
             let basic = STANDARD.decode(value).ok().and_then(|it| String::from_utf8(it).ok());
             let password = basic.as_deref().and_then(|it| it.trim_end_matches(':').split_once(':'));
-            found.add(password.map_or(value.as_str(), |(_, password)| password), UNNAMED);
+            found.add(password.map_or(value, |(_, password)| password), UNNAMED);
         }
         (!found.values.is_empty()).then(|| Self::new(found, BTreeSet::new()))
     }
 }
 
-struct CredentialMasker {
+pub(super) struct CredentialMasker {
     field: Regex,
     unnamed: Regex,
     /// The masked values that are long enough to be masked everywhere.
     found: SecretCollector,
-    /// All masked values.
-    masked: BTreeSet<String>,
 }
 
 impl CredentialMasker {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let [field, unnamed] = [FIELD, UNNAMED_CREDENTIAL]
             .map(|pattern| Regex::new(pattern).expect("a valid pattern"));
-        Self { field, unnamed, found: SecretCollector::default(), masked: BTreeSet::new() }
+        Self { field, unnamed, found: SecretCollector::default() }
+    }
+
+    /// Returns the credentials in a header of a request.
+    pub(super) fn in_header(&self, name: &str, value: &str) -> Vec<Credential> {
+        if name == "cookie" {
+            let cookies = value.split(';').filter_map(|pair| pair.trim().split_once('='));
+            let cookies = cookies.filter(|(name, content)| {
+                is_credential_name(name) || content.len() >= SAVED_COOKIE_BYTES_MIN
+            });
+            return cookies
+                .map(|(name, it)| (range_in(value, it), format!("{name} cookie")))
+                .collect();
+        }
+        if is_credential_name(name) && !is_literal(value) {
+            return vec![(scheme_len(value)..value.len(), name.to_owned())];
+        }
+        let mut found = self.in_url(value);
+        if name != "content-type" && name != "user-agent" && is_opaque(name, value) {
+            found.push((0..value.len(), name.to_owned()));
+        }
+        found
+    }
+
+    /// Returns the credentials in a URL, including tokens in parameters such as `key`.
+    pub(super) fn in_url(&self, url: &str) -> Vec<Credential> {
+        let query = url.split_once('?').map_or("", |(_, query)| query);
+        let parameters = query.split('&').filter_map(|pair| pair.split_once('='));
+        let opaque = parameters.filter(|(name, value)| *name == "key" || is_opaque(name, value));
+        let opaque = opaque.filter(|(_, value)| value.len() >= REPEATED_BYTES_MIN);
+        let mut found = self.in_text(url);
+        found.extend(opaque.map(|(name, value)| (range_in(url, value), name.to_owned())));
+        found
+    }
+
+    /// Returns the named credentials in a text, and those that have a known form.
+    pub(super) fn in_text(&self, text: &str) -> Vec<Credential> {
+        let mut all = Vec::new();
+        for found in self.unnamed.captures_iter(text) {
+            all.extend(found.get(1).map(|it| (it.range(), "token".to_owned())));
+            all.extend(found.get(2).or(found.get(3)).map(|it| (it.range(), "password".to_owned())));
+        }
+        let mut next = 0;
+        while let Some(found) = self.field.captures_at(text, next) {
+            next = found.get_match().end();
+            let name = found.name("name").or(found.name("element")).map_or("", |it| it.as_str());
+            if is_credential_name(name) {
+                let value = value_range(&text[..next], &text[next..]);
+                all.push((next + value.start..next + value.end, name.to_owned()));
+                // The end of an unquoted value is uncertain, so other fields may be within it.
+                if value.start > 0 {
+                    next += value.end;
+                }
+            }
+        }
+        all.retain(|(range, _)| !range.is_empty());
+        all.sort_by_key(|(range, _)| range.start);
+        all
     }
 
     fn mask_header(&mut self, name: &str, value: &str) -> String {
@@ -131,23 +193,9 @@ impl CredentialMasker {
     }
 
     fn mask_text(&mut self, text: &str) -> String {
-        let unnamed = self.unnamed.captures_iter(text);
-        let unnamed = unnamed.filter_map(|found| Some(found.get(1).or(found.get(2))?.range()));
-        let mut ranges = Vec::from_iter(unnamed);
-        let mut next = 0;
-        while let Some(found) = self.field.captures_at(text, next) {
-            next = found.get_match().end();
-            let name = found.name("name").or(found.name("element"));
-            if name.is_some_and(|name| is_credential_name(name.as_str())) {
-                let value = value_range(&text[..next], &text[next..]);
-                ranges.push(next + value.start..next + value.end);
-                next += value.end;
-            }
-        }
-        ranges.sort_by_key(|range| range.start);
         let mut masked = String::new();
         let mut copied = 0;
-        for range in ranges.into_iter().filter(|range| !range.is_empty()) {
+        for (range, _) in self.in_text(text) {
             self.remember(&text[range.clone()], REPEATED_BYTES_MIN);
             if range.start >= copied {
                 masked.extend([&text[copied..range.start], UNNAMED]);
@@ -159,12 +207,21 @@ impl CredentialMasker {
 
     fn remember(&mut self, value: &str, bytes_min: usize) {
         let value = value.trim_end_matches('…');
-        self.masked.insert(value.to_owned());
         // A JSON Web Token is recognized everywhere, and a phrase is more likely an error message.
         if value.len() >= bytes_min && !value.starts_with("eyJ") && !value.contains(' ') {
             self.found.values.insert(value.to_owned(), UNNAMED.to_owned());
         }
     }
+}
+
+/// Returns true for a random-looking value whose name is not that of an id.
+fn is_opaque(name: &str, value: &str) -> bool {
+    !is_identifier_name(name) && !value.contains("://") && tokens(value).next().is_some()
+}
+
+fn range_in(text: &str, part: &str) -> Range<usize> {
+    let start = part.as_ptr().addr() - text.as_ptr().addr();
+    start..start + part.len()
 }
 
 /// Returns the range of the value at the start of `text`, without its quotes. A value that is not
@@ -176,7 +233,9 @@ fn value_range(before: &str, text: &str) -> Range<usize> {
     let escapes = text.len() - text.trim_start_matches('\\').len();
     match text.as_bytes().get(escapes) {
         _ if before.ends_with('>') => until(0, &['<']),
-        _ if before.ends_with("\"\n\n") => until(0, &['\n']),
+        _ if before.ends_with("\"\n\n") || before.ends_with("\"\r\n\r\n") => {
+            until(0, &['\r', '\n'])
+        }
         Some(b'"' | b'\'') => escapes + 1..string_end(text, escapes + 1),
         Some(b'[' | b'{') => 0..container_end(text),
         _ if before.ends_with('=') => until(0, &['&', ';', '"', '<', ' ', '\n']),

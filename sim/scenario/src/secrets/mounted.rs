@@ -7,7 +7,7 @@ use squall_yaml::{YamlNode, YamlValue};
 
 use super::collect::{SecretCollector, may_contain_secrets, text_at};
 use super::forms::{is_location, is_version};
-use super::names::{is_secret_entry, is_secret_name, is_word_of};
+use super::names::{is_secret_entry, is_secret_name, is_word_of, words};
 
 /// The extensions of configuration files. A file without an extension is also one.
 const CONFIGURATION_EXTENSIONS: &str =
@@ -28,7 +28,7 @@ pub(super) enum FileKind {
     /// A manifest, or a file that is mounted individually.
     #[default]
     Individual,
-    /// The contents of a secret, in which values with whitespace and versions are not ignored.
+    /// The contents of a secret, whose long values are masked whatever their names.
     Secret,
     /// A file in a mounted directory. It may be data, so it is not scanned for tokens.
     InDirectory,
@@ -121,6 +121,12 @@ impl SecretCollector {
             !key.starts_with('-') && key.chars().all(is_name_char) && is_secret_name(key)
         });
         self.scan_setting("", assignment.map_or(line, |(_, value)| value));
+        if let (FileKind::Secret, Some((key, value))) =
+            (self.file_kind, line.split_once(['=', ':']))
+            && let Some(key) = key.split_whitespace().last().filter(|_| !value.starts_with("//"))
+        {
+            self.add_setting(key, value.trim().trim_matches(QUOTES));
+        }
         let mut rest = line;
         let mut follows_quote = false;
         let mut is_inline = false;
@@ -151,8 +157,10 @@ impl SecretCollector {
     /// `invalid_credentials` and `cookie`, so the key of such a value is ignored.
     fn scan_entry(&mut self, key: &str, value: &str) {
         let value = value.trim();
-        let is_message =
-            value.contains(char::is_whitespace) && !key.eq_ignore_ascii_case("authorization");
+        let is_message = self.file_kind == FileKind::InDirectory && is_message(key, value);
+        if self.file_kind == FileKind::Secret {
+            self.add_setting(key, value);
+        }
         let is_ordinary = self.file_kind != FileKind::Secret && (is_message || is_version(value));
         if is_ordinary || is_word_of(key, value) {
             self.scan_setting("", value);
@@ -160,6 +168,15 @@ impl SecretCollector {
             self.scan_setting(key, value);
         }
     }
+}
+
+/// Returns true for a sentence about its key, such as `wrong_password: Wrong password`.
+fn is_message(key: &str, value: &str) -> bool {
+    let [_, .., subject] = &words(key)[..] else { return false };
+    value.starts_with(char::is_uppercase)
+        && value.contains(' ')
+        && !value.contains(|c: char| c.is_ascii_digit())
+        && words(value).contains(subject)
 }
 
 /// Splits the text after a name into its value and the remainder: `= VALUE`, `: VALUE`, `>VALUE<`,

@@ -128,7 +128,10 @@ pub(super) fn is_password_position(before: &str, after: &str) -> bool {
         }
     }
     let unquoted = before.trim_end_matches(['"', '\'', '\\']);
-    if [" -p", " -a", " -a ", "IDENTIFIED BY "].iter().any(|option| unquoted.ends_with(option)) {
+    if [" -p", " -p ", " -a", " -a ", "IDENTIFIED BY "]
+        .iter()
+        .any(|option| unquoted.ends_with(option))
+    {
         return true;
     }
     let head = before.trim_end_matches(['=', ':', ' ', '"', '\'', '\\', ',']);
@@ -140,7 +143,7 @@ pub(super) fn is_password_position(before: &str, after: &str) -> bool {
 }
 
 /// Splits a name into lowercase words at punctuation, digits and camel case.
-fn words(name: &str) -> Vec<String> {
+pub(super) fn words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut follows_lowercase = false;
     for char in name.chars() {

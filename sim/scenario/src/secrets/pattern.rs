@@ -29,6 +29,8 @@ const BASE64_BYTES_MIN: usize = 5;
 pub(super) struct SecretPattern {
     pub(super) text: String,
     pub(super) placeholder: String,
+    /// Whether it is masked only because of its length. Its start may then be ordinary text.
+    pub(super) is_setting: bool,
     scope: PatternScope,
 }
 
@@ -55,6 +57,7 @@ impl SecretPattern {
             form,
         ]);
         texts.extend(json_forms(value));
+        texts.extend(quoted_forms(value));
         // A log stores each line of a value separately.
         let lines = value.lines().map(str::trim).filter(|line| line.len() >= PREFIX_BYTES);
         texts.extend(lines.map(str::to_owned));
@@ -67,7 +70,12 @@ impl SecretPattern {
             (text, scope)
         });
         let encoded = base64_forms(value).into_iter().map(|text| (text, PatternScope::Base64));
-        let new = |(text, scope)| Self { text, placeholder: placeholder.to_owned(), scope };
+        let new = |(text, scope)| Self {
+            text,
+            placeholder: placeholder.to_owned(),
+            is_setting: false,
+            scope,
+        };
         plain.chain(encoded).map(new).collect()
     }
 
@@ -107,7 +115,8 @@ impl SecretPattern {
         let common = rest.bytes().zip(self.text.bytes()).take_while(|(a, b)| a == b).count();
         let is_truncated = |length: &usize| {
             rest.split_at_checked(*length).is_some_and(|(part, after)| {
-                let may_be_cut = after.is_empty() || after.starts_with(['\n', '"', '\'', '`', ')']);
+                let is_end = after.is_empty() || after.starts_with(['\n', '"', '\'', '`', ')']);
+                let may_be_cut = is_end && !self.is_setting;
                 let is_cut = after.starts_with(['…', '\u{fffd}']);
                 let is_word = part.bytes().all(|it| it.is_ascii_alphabetic())
                     || part.bytes().all(|it| it.is_ascii_digit());
@@ -157,6 +166,24 @@ fn json_forms(value: &str) -> [String; 6] {
     let php = python.replace('/', "\\/");
     let dotnet = escape_utf16(json, |c| c > '~' || "&'+<>`".contains(c), upper);
     [json.to_owned(), json.replace('/', "\\/"), go, python, php, dotnet.replace("\\\"", "\\u0022")]
+}
+
+/// Returns `value` as it is quoted by Python, YAML and SQL, a shell, and HTML.
+fn quoted_forms(value: &str) -> [String; 7] {
+    let escape = |special: &str| {
+        let escaped = value.chars().flat_map(|c| [special.contains(c).then_some('\\'), Some(c)]);
+        String::from_iter(escaped.flatten())
+    };
+    let html = value.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    [
+        escape("\\'").replace('\n', "\\n"),
+        value.replace('\'', "''"),
+        value.replace('\'', r"'\''"),
+        escape("\\\"$`"),
+        escape("\\\"$`' !#&()*;<>?[]{|}"),
+        html.replace('"', "&quot;").replace('\'', "&#x27;"),
+        html.replace('"', "&#34;").replace('\'', "&#39;"),
+    ]
 }
 
 /// Replaces each selected character with the escapes of its UTF-16 code units.

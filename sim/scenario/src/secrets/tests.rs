@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::names::is_secret_name;
 use super::*;
+use crate::file::write::write;
 
 fn from_variables(variables: &[(&str, &str)]) -> Secrets {
     let mut collector = SecretCollector::default();
@@ -317,4 +318,162 @@ fn ordinary_values_are_not_tokens() {
         ECDHE-RSA-AES128-GCM-SHA256 2024-01-01T00:00:00Z db.c1a2b3d4e5f6.example.com \
         /data/5f0c1d7e9a3b sha256:5f0c1d7e9a3b8c2d5f0c1d7e9a3b 5f0c1d7e-9a3b-4c2d-8f0c-1d7e9a3b8c2d";
     assert_eq!(forms::tokens(text).next(), None);
+}
+
+#[test]
+fn long_values_of_environment_files_and_secrets_are_masked_whatever_their_names() {
+    let secret = "example-pepper-value|correct horse battery|correcthorsebattery|Tr0ub4dor&3xyz\
+        |5f0c1d7e-9a3b-4c2d-8f0c-1d7e9a3b8c2d|83749201837492018374|/Zq8Lm2Vx9Rt4Kp7W+a=";
+    let readable = "production|notifications|1700000000000|2024-01-01T00:00:00Z|10.20.30.40:5432\
+        |/var/lib/Shop/data|db.internal:5432,db2.internal:5432|config.settings.local|ann@example.com\
+        |http://api:8000/v1/orders?limit=10|orders-worker";
+    let compose =
+        "services: {orders-worker: {image: a, env_file: a}}\nsecrets: {s: {file: s.json}}";
+    for value in secret.split('|').chain(readable.split('|')) {
+        let variable = format!("VALUE='{value}'");
+        let json = serde_json::json!({"VALUE": value}).to_string();
+        for file in [(".env", variable.as_str()), ("a", &variable), ("s.json", &json)] {
+            let masked = from_files(&[("compose.yaml", compose), file]).masked(value);
+            let is_masked = masked == "${VALUE}" || masked.ends_with("***");
+            assert_eq!(is_masked, secret.contains(value), "{file:?}: {masked}");
+        }
+    }
+}
+
+#[test]
+fn only_the_credentials_of_a_url_or_data_source_name_are_masked() {
+    let compose = "services: {a: {image: a}}";
+    for template in [
+        "app:#@tcp(db)/app",
+        "app:#@unix(/run/db.sock)/app?parseTime=true",
+        "app:#@/app",
+        "app:#@db:3306/app",
+        "https://hooks.example/services/#?format=json",
+    ] {
+        let value = template.replace('#', "opensesameopensesame");
+        let secrets = from_files(&[("compose.yaml", compose), (".env", &format!("A={value}"))]);
+        assert_eq!(secrets.masked(&value), template.replace('#', "***"));
+    }
+    let secrets = from_variables(&[("A", "app:p@ss/w0rd@tcp(db)/app"), ("B", "a:tag1@sha256:ab")]);
+    assert_eq!(secrets.masked("p@ss/w0rd tag1"), "*** tag1");
+}
+
+#[test]
+fn start_of_a_long_value_is_masked_only_before_an_ellipsis() {
+    let variables = "QUEUE=incoming-orders-eu";
+    let secrets = from_files(&[("compose.yaml", "services: {a: {image: a}}"), (".env", variables)]);
+    assert_eq!(secrets.masked("incoming-or… incoming-orders"), "${QUEUE}… incoming-orders");
+}
+
+#[test]
+fn quoted_phrases_in_mounted_files_are_masked_as_programs_print_them() {
+    for mount in ["./conf:/conf", "./conf/a.yaml:/a.yaml"] {
+        let compose = format!("services: {{a: {{image: a, volumes: ['{mount}']}}}}");
+        let secrets =
+            from_files(&[("compose.yaml", &compose), ("conf/a.yaml", "password: 'it''s a pw'")]);
+        for text in ["it's a pw", "it''s a pw", r"it\'s a pw", r"it'\''s a pw", "it&#x27;s a pw"] {
+            assert_eq!(secrets.masked(text), "${password}", "{mount}");
+        }
+    }
+}
+
+/// Plans a scenario with these keys, for a service `a`.
+fn plan(keys: &str, dotenv: &str) -> (crate::ScenarioPlan, tempfile::TempDir) {
+    let directory = tempfile::tempdir().unwrap();
+    let compose = "services: {a: {image: a, ports: ['80:80']}}";
+    std::fs::write(directory.path().join("c.yaml"), compose).unwrap();
+    std::fs::write(directory.path().join(".env"), dotenv).unwrap();
+    let text = format!("scenario: s\nsystem: {{compose: c.yaml}}\n{keys}");
+    let scenario = crate::Scenario::read("s.yaml".into(), &text).unwrap();
+    let programs = crate::ProgramRegistry::for_real_platform();
+    (crate::ScenarioPlan::new(scenario, directory.path(), &programs).unwrap(), directory)
+}
+
+#[test]
+fn credentials_of_a_request_become_variables() {
+    let client = |keys: &str| {
+        let keys = keys.replace("URL", "url: 'http://localhost/a");
+        let clients = format!("clients: [{{name: c, rate: 1/s, flow: [{{post: {{{keys}}}}}]}}]");
+        clients + "\nphases: [{phase: p, for: 1s}]"
+    };
+    let (project, _directory) = plan(&client("URL'"), "MINE=hunter-0\nPASS=other");
+    // The value of each `«NAME=VALUE»` is replaced, and all other text is unchanged.
+    for template in [
+        "URL', headers: {X-Api-Key: '«API_KEY=a1»', Authorization: 'Bearer «MINE=hunter-0»'}",
+        "URL', headers: {X-Shop: '«SHOP=Zq8Lm2Vx9Rt4Kp7W»', X-Shop-Id: Zq8Lm2Vx9Rt4Kp7X}",
+        "URL', headers: {Cookie: 'theme=dark; sid=«SID_COOKIE=a1»; b=${id}'}",
+        "URL', auth: {user: ann, pass: '«PASSWORD=a b»'}",
+        "URL', auth: {user: '«API_KEY=a1»', pass: ''}",
+        "URL?key=«KEY=hunter%2B1»&page=2&access_token=«ACCESS_TOKEN=a1»'",
+        "URL', form: {pass: '«PASS_2=a&b»', 'user[password]': '«USER_PASSWORD=c»', name: tea}",
+        "URL', json: {a: [{password: '«PASSWORD=a\"b»'}], token: '${id}', secret: invented}",
+        "URL', json: {query: 'mutation($password: String!) { a(token: \"«TOKEN=a1»\") }'}",
+        "URL', body: '<password>«PASSWORD=a b»</password>'",
+        r#"URL', body: "name=\"password\"\r\n\r\n«PASSWORD=a b»\r\n--x""#,
+    ] {
+        let parts = || template.split(['«', '»']).enumerate();
+        let variables = parts().skip(1).step_by(2).filter_map(|(_, it)| it.split_once('='));
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let read = |fill: fn(&str, &str) -> String| {
+            let keys = parts().map(|(index, part)| match part.split_once('=') {
+                Some((name, value)) if index % 2 == 1 => fill(name, value),
+                _ => part.to_owned(),
+            });
+            let text = "scenario: s\nsystem: {compose: c}\n".to_owned()
+                + &client(&String::from_iter(keys));
+            crate::Scenario::read("s.yaml".into(), &text).unwrap()
+        };
+        let mut scenario = read(|_, value| value.to_owned());
+        project.conceal_requests(&mut scenario, "invented");
+        assert_eq!(write(&scenario, ""), write(&read(|name, _| format!("${{{name}}}")), ""));
+        assert_eq!(BTreeMap::from_iter(scenario.supplied), variables.collect(), "{template}");
+    }
+    let (numeric, _directory) = plan(&client("URL', json: {pin: 4711}"), "");
+    let mut scenario = crate::Scenario::clone(&numeric.scenario);
+    numeric.conceal_requests(&mut scenario, "");
+    assert!(write(&scenario, "").contains(r#"{"pin":${PIN}}"#));
+}
+
+#[test]
+fn password_of_a_command_is_not_saved_and_planning_restores_it() {
+    for command in [
+        "tool --password hunter-1",
+        "tool --password 'hunter (1)'",
+        "tool --password=hunter-1 && echo ${COMMAND_PASSWORD}",
+        r#"tool --password "hunter\$1" | cat"#,
+        "tool -u ann -p hunter-1",
+        "tool -password hunter-1",
+        "PGPASSWORD=hunter-1 psql",
+        r#"psql -c "CREATE ROLE a PASSWORD 'hunter-1'""#,
+        r#"python -c "create_user('ann', password='hunter-1')""#,
+        r#"curl -H 'X-Api-Key: hunter-1' -d '{"password":"hunter 2"}' a && true"#,
+        "migrate -database 'app:hunter-1@tcp(db)/app'",
+    ] {
+        let step = serde_json::json!({"exec": {"target": "a", "command": command}});
+        let keys = format!("phases: [{{phase: p, for: 1s, steps: [{step}]}}]");
+        let (original, directory) = plan(&keys, "");
+        let mut saved = crate::Scenario::clone(&original.scenario);
+        original.conceal_commands(&mut saved);
+        let text = write(&saved, "");
+        assert!(!text.contains("hunter"), "{text}");
+
+        let read = crate::Scenario::read("s.yaml".into(), &text).unwrap();
+        let read = crate::Scenario { supplied: saved.supplied, ..read };
+        let programs = crate::ProgramRegistry::for_real_platform();
+        let restored = crate::ScenarioPlan::new(read, directory.path(), &programs).unwrap();
+        let [before, after] = [original, restored].map(|plan| {
+            let exec = plan.scenario.exec_commands().next().unwrap();
+            (exec.command.clone(), plan.secrets.masked(&exec.property_name().unwrap()))
+        });
+        assert_eq!(before, after);
+        assert!(!before.1.contains("hunter"), "{before:?}");
+    }
+}
+
+#[test]
+fn masked_command_is_the_same_after_its_variable_is_defined() {
+    let keys = "phases: [{phase: p, workload: {service: a, command: t --password hunter-1}}]";
+    for dotenv in ["", "TEST_PASSWORD=hunter-1"] {
+        assert_eq!(plan(keys, dotenv).0.secrets.masked("t hunter-1"), "t ***");
+    }
 }

@@ -2,15 +2,16 @@
 //!
 //! A program may be a closure, so only the test executable has it. The image is therefore that executable
 //! with its shared libraries. A container runs the same test, which starts one program in place of a run.
-//! The image also has the binaries of the guests, and their working directories.
+//! The image also has the binaries of the guests, and their working directories without credentials.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics};
-use squall_scenario::{ImageReplacement, PlannedSystem, ScenarioPlan};
+use squall_scenario::{ImageReplacement, PlannedSystem, ScenarioPlan, Secrets};
 use squall_service::process;
 
 use crate::{Guest, Test, output, program};
@@ -19,8 +20,7 @@ use crate::{Guest, Test, output, program};
 const SERVE: &str = "squall-serve";
 const EXEC: &str = "squall-exec";
 
-/// Imports the executables and directories that follow the name of the image. A target directory has a
-/// `CACHEDIR.TAG`, and is omitted.
+/// Imports the executables that follow the name of the image, and the NUL-terminated paths on stdin.
 const IMPORT: &str = r#"
 image=$1; shift
 docker image rm "$image" >/dev/null 2>&1 || true # an interrupted test leaves its image
@@ -28,12 +28,11 @@ root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
 mkdir --mode 1777 "$root/tmp"
+# Status 1 is for a file that has changed.
+{ tar --create --ignore-failed-read --no-recursion --null --files-from - || [ $? = 1 ]; } |
+    tar --extract --directory "$root"
 for path; do
-    if [ -d "$path" ]; then
-        # Status 1 is for a file that has changed, or a dangling symlink.
-        { tar --create --dereference --ignore-failed-read --exclude-vcs --exclude-caches-all "$path" || [ $? = 1 ]; } |
-            tar --extract --directory "$root"
-    elif [ -f "$path" ]; then
+    if [ -f "$path" ]; then
         { echo "$path"; { ldd "$path" 2>/dev/null || true; } | sed -n 's|^[^/]*\(/.*\) (0x.*|\1|p'; } |
             tar --create --dereference --files-from - | tar --extract --directory "$root"
     fi
@@ -45,6 +44,9 @@ const ENV: &str = "/usr/bin/env";
 
 /// A TLS client may not start without them.
 const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
+
+/// A larger file is not searched for a private key.
+const KEY_BYTES_MAX: u64 = 64 << 10;
 
 /// An image that is removed on drop.
 pub(super) struct TestImage {
@@ -68,12 +70,14 @@ impl TestImage {
 
         let mut replacements = Vec::new();
         let mut paths = BTreeSet::from([path.clone()]);
+        let mut files = BTreeSet::new();
         for Container { unit, name, program, args, settings } in containers(plan) {
             let command_line = if test.programs.contains_key(program) {
                 [command(&[SERVE, program]), args.to_vec()].concat()
             } else if let Some((guest, executable)) = test.binary(settings) {
                 let directory = canonical(&program::directory(guest));
-                paths.extend([&directory, ENV, CERTIFICATES, &executable].map(str::to_owned));
+                paths.extend([ENV, CERTIFICATES, &executable].map(str::to_owned));
+                add_directory(Path::new(&directory), &plan.secrets, &mut files);
 
                 let mut words = vec![ENV.to_owned(), format!("--chdir={directory}")];
                 words.extend(guest.env.iter().map(|(name, value)| format!("{name}={value}")));
@@ -95,7 +99,8 @@ impl TestImage {
         if !replacements.is_empty() {
             let mut words = vec!["bash", "-eo", "pipefail", "-c", IMPORT, "import", &image];
             words.extend(paths.iter().map(String::as_str));
-            squall_subprocess::run(&words, "").map_err(|it| error(it.reason))?;
+            let files = String::from_iter(files.iter().map(|it| format!("{}\0", it.display())));
+            squall_subprocess::run(&words, &files).map_err(|it| error(it.reason))?;
         }
         Ok(Self { replacements })
     }
@@ -159,6 +164,33 @@ impl Test {
     }
 }
 
+/// Adds a canonical directory and its entries, except for build directories and credentials. Symlinks
+/// are not followed, because they may lead to either.
+fn add_directory(directory: &Path, secrets: &Secrets, files: &mut BTreeSet<PathBuf>) {
+    files.insert(directory.to_owned());
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let Ok(metadata) = entry.metadata() else { continue };
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_private =
+            name.starts_with('.') || name.ends_with(".env") || secrets.is_source(&path);
+        let is_key =
+            || metadata.is_file() && metadata.len() <= KEY_BYTES_MAX && has_private_key(&path);
+        if is_private || is_key() {
+            continue;
+        }
+        if !metadata.is_dir() {
+            files.insert(path);
+        } else if !path.join("CACHEDIR.TAG").exists() {
+            add_directory(&path, secrets, files);
+        }
+    }
+}
+
+fn has_private_key(path: &Path) -> bool {
+    fs::read_to_string(path).is_ok_and(|text| text.contains("PRIVATE KEY-----"))
+}
+
 /// Resolves `..`, which `tar` would remove together with what precedes it.
 fn canonical(path: &Path) -> String {
     path.canonicalize().as_deref().unwrap_or(path).display().to_string()
@@ -197,5 +229,39 @@ fn containers(plan: &ScenarioPlan) -> Vec<Container<'_>> {
             });
             all.collect()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn image_has_no_credentials_of_the_working_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().canonicalize().unwrap();
+        let compose = "services: {a: {image: a, env_file: settings}}\nsecrets: {s: {file: conf/s}}";
+        for (name, text) in [
+            ("compose.yaml", compose),
+            ("conf/app.toml", ""),
+            (".env", ""),
+            ("conf/.env.local", ""),
+            ("conf/prod.env", ""),
+            (".aws/credentials", ""),
+            ("settings", "A=b"),
+            ("conf/s", "b"),
+            ("conf/tls", "-----BEGIN EC PRIVATE KEY-----"),
+            ("target/CACHEDIR.TAG", ""),
+        ] {
+            fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
+            fs::write(root.join(name), text).unwrap();
+        }
+        std::os::unix::fs::symlink(".aws", root.join("link")).unwrap();
+
+        let secrets = Secrets::of_file(&root.join("compose.yaml"), &Default::default());
+        let mut files = BTreeSet::new();
+        add_directory(&root, &secrets, &mut files);
+        let expected = ["", "compose.yaml", "conf", "conf/app.toml", "link"];
+        assert_eq!(files, BTreeSet::from(expected.map(|name| root.join(name))));
     }
 }

@@ -96,6 +96,7 @@ impl Job {
             Self::File(index) => {
                 // A fix may have changed these settings since the file copied them.
                 let mut scenario = testbed.findings()[*index].scenario.clone();
+                scenario.supplied = testbed.base().credentials();
                 let current = &testbed.base().scenario.system;
                 scenario.system.environment.clone_from(&current.environment);
                 scenario.system.images.clone_from(&current.images);

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use squall_record::RunRecord;
+use squall_record::{RunRecord, Selection};
 use squall_scenario::Scenario;
 use squall_scenario::file::SavedFinding;
 use squall_scenario::file::relocate::relocate;
@@ -41,21 +41,13 @@ pub struct SavedRun {
 }
 
 /// Saves a scenario that reproduces a failure of `source`, with `comment` after the line that names the
-/// `command`. Returns its path and its contents. The error is a message for the user.
+/// `command`. The file has variables in place of credentials. Returns its path and its contents. The error is a message for the user.
 pub fn save(
     source: &SweepScenario,
     mut scenario: Scenario,
     (command, comment): (&str, &str),
     destination: &Destination,
 ) -> Result<(PathBuf, Scenario), String> {
-    if source.testbed.has_credential_in_options() {
-        return Err(
-            "`--request`, `--setup` or `--test` contains a credential; write `$NAME` for it, \
-                    or move the command into a script"
-                .to_owned(),
-        );
-    }
-
     let path = match destination {
         Destination::New(name) => {
             finding::directory(Path::new(&source.file))?.join(file_name(name, 1))
@@ -69,13 +61,27 @@ pub fn save(
     fs::create_dir_all(directory(&path)).map_err(cannot)?;
     let from = scenario.file.clone();
     relocate(&mut scenario, Path::new(&*from), &path);
-    let text = write(&scenario, &format!("Written by: {command}\n{comment}"));
+    let base = source.testbed.base();
+    base.conceal_commands(&mut scenario);
+    // The passwords in the commands of a scenario file are read from that file.
+    let Selection { setup, test, .. } = &source.selection;
+    let has_options = base.scenario.is_generated() || !setup.is_empty() || test.is_some();
+    let help = base.missing_variables_help(&scenario).filter(|_| has_options);
+    let mut comment = format!("Written by: {command}\n{comment}");
+    comment.extend(help.iter().map(|help| format!("\nCredentials are omitted: {help}")));
+    let text = write(&scenario, &comment);
+    let is_update = matches!(destination, Destination::Replace(path) if path.exists());
 
     let path = match destination {
         Destination::New(name) | Destination::NextToSource(name) => create(&path, name, &text),
         Destination::Replace(_) => replace(&path, &text).map(|()| path.clone()),
     };
-    Ok((path.map_err(cannot)?, scenario))
+    let path = path.map_err(cannot)?;
+    if let Some(help) = help.filter(|_| !is_update) {
+        let path = path.display();
+        source.testbed.print(&format!("note: {path} omits credentials; to run that file, {help}"));
+    }
+    Ok((path, scenario))
 }
 
 /// Saves a failed run as a new finding called `name`, unless one with its identity exists and is not accepted.
@@ -104,6 +110,7 @@ pub fn save_run(
     if let Some(file) = files.find(|file| file.id.matches(&id, &record.summary)) {
         scenario.finding.clone_from(&file.scenario.finding);
         relocate(&mut scenario, Path::new(&*run.plan.scenario.file), &file.path);
+        source.testbed.base().conceal_commands(&mut scenario);
         let has_same_run = write(&scenario, "") == write(&file.scenario, "");
         return Ok(SavedRun { path: file.path.clone(), is_new: false, has_same_run });
     }

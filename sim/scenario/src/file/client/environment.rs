@@ -1,4 +1,4 @@
-//! The environment variables that clients use as `${NAME}`. Their values are treated as secrets.
+//! The environment variables that clients and commands use as `${NAME}`. Their values are treated as secrets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,8 +23,22 @@ impl ClientEnvironment {
         self.values.get(name).map(String::as_str)
     }
 
+    /// Adds variables, and replaces those with the same names.
+    pub fn extend(&mut self, values: impl IntoIterator<Item = (String, String)>) {
+        self.values.extend(values);
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&String, &String)> {
         self.values.iter()
+    }
+}
+
+impl IntoIterator for ClientEnvironment {
+    type Item = (String, String);
+    type IntoIter = std::collections::btree_map::IntoIter<String, String>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.values.into_iter()
     }
 }
 

@@ -72,6 +72,8 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     expected_failures: failures,
                     allow_ineffective_faults: allow_failure.is_some(),
                     has_library_checks: false,
+                    secrets: Vec::new(),
+                    supplied: Default::default(),
                     recovery: allow_failure.is_none().then(Default::default),
                     exits: Vec::new(),
                     negative_control: seed.map(|_| Vec::new()),
