@@ -57,9 +57,9 @@ impl Line {
 /// The retained log lines, and a count of the dropped ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
-    /// Lines in time order. On overflow, the earliest are retained.
+    /// Lines in time order. On overflow, the earliest are retained, and the last of each container.
     pub lines: Vec<Line>,
-    /// Number of later lines that were dropped.
+    /// Number of lines that were dropped.
     pub dropped: u64,
 }
 

@@ -1,10 +1,11 @@
 //! Collects the events and log lines of a run.
 //!
 //! The platform writes control plane events and process output, the runner writes faults, and the
-//! run record is built from the result. Lines and events are bounded; overflow is counted.
+//! run record is built from the result. Lines and events are bounded.
 
 mod activities;
 mod messages;
+mod retention;
 mod stacks;
 
 use std::collections::BTreeMap;
@@ -21,8 +22,6 @@ use squall_record::{
 
 use crate::runner::leaders::InferredLeaders;
 pub(crate) use messages::Reports;
-
-const LINES_MAX: usize = 200_000;
 
 /// Maximum length of a stored line, in bytes.
 const LINE_BYTES_MAX: usize = 4096;
@@ -54,6 +53,8 @@ pub struct JournalContents {
     pub(crate) activities: Vec<TargetActivity>,
     pub(crate) stacks: Vec<StackDump>,
     pub log: Log,
+    /// The texts by whose last occurrence in the log a role is resolved.
+    role_texts: Vec<String>,
     /// Notes about things that the report's reader may not expect.
     pub notes: Vec<String>,
     /// See [`squall_record::Summary::startups`].
@@ -78,8 +79,8 @@ impl Journal {
 
     /// Records a fully specified event.
     pub(crate) fn record(&self, timed: TimedEvent) {
-        let JournalContents { events, log, .. } = &mut *self.0.lock();
-        push_bounded(events, EVENTS_MAX, log, timed);
+        let JournalContents { events, unsupported, .. } = &mut *self.0.lock();
+        push_bounded(events, unsupported, timed);
     }
 
     /// Adds a note to the report, unless it is a duplicate.
@@ -117,8 +118,8 @@ impl Journal {
     /// Records the new state of a pod or of a service's endpoints, effective at time `at`.
     pub fn record_state(&self, at: Duration, state: State) {
         let at_us = micros(at);
-        let JournalContents { changes, log, .. } = &mut *self.0.lock();
-        push_bounded(changes, EVENTS_MAX, log, StateChange { at_us, state });
+        let JournalContents { changes, unsupported, .. } = &mut *self.0.lock();
+        push_bounded(changes, unsupported, StateChange { at_us, state });
     }
 
     /// Logs the description of a preemption.
@@ -138,12 +139,12 @@ impl Journal {
 
     fn push_line(&self, at: Duration, host: &str, text: &str, is_preemption: bool) {
         let text = &text[..text.floor_char_boundary(LINE_BYTES_MAX)];
-        let log = &mut self.0.lock().log;
-        if log.lines.len() < LINES_MAX {
-            log.lines.push(Line { is_preemption, ..Line::new(micros(at), host, text) });
-        } else {
-            log.dropped += 1;
-        }
+        self.0.lock().push_line(Line { is_preemption, ..Line::new(micros(at), host, text) });
+    }
+
+    /// Keeps each host's last lines with this text, however long the log becomes.
+    pub(crate) fn retain_lines_with(&self, text: &str) {
+        self.0.lock().role_texts.push(text.to_owned());
     }
 
     /// Returns what programs have reported: properties, operations and requests to the runner.
@@ -226,9 +227,16 @@ impl Journal {
     }
 }
 
-/// Appends to a bounded list, or counts the item as dropped.
-fn push_bounded<T>(list: &mut Vec<T>, max: usize, log: &mut Log, item: T) {
-    if list.len() < max { list.push(item) } else { log.dropped += 1 }
+/// Appends an event or a state change. The verdict depends on all of them, so an overflow is unsupported.
+fn push_bounded<T>(list: &mut Vec<T>, unsupported: &mut Vec<String>, item: T) {
+    if list.len() < EVENTS_MAX {
+        list.push(item);
+    } else {
+        push_distinct(
+            unsupported,
+            format!("the run has more than {EVENTS_MAX} events; shorten it"),
+        );
+    }
 }
 
 /// Appends a note, unless it is a duplicate or the list is full.
@@ -283,13 +291,12 @@ mod tests {
     }
 
     #[test]
-    fn stored_log_lines_are_bounded_and_counted() {
+    fn overflow_of_events_is_unsupported() {
         let journal = Journal::new();
-        for _ in 0..LINES_MAX + 3 {
-            journal.record_line(Duration::ZERO, "h", "x");
+        for _ in 0..EVENTS_MAX + 2 {
+            journal.record_event(Duration::ZERO, "h", Event::ContainerStarted);
         }
-        journal.record_line(Duration::ZERO, "h", &"é".repeat(LINE_BYTES_MAX));
-        let log = journal.take().log;
-        assert_eq!((log.lines.len(), log.dropped), (LINES_MAX, 4));
+        let JournalContents { events, unsupported, .. } = journal.take();
+        assert_eq!((events.len(), unsupported.len()), (EVENTS_MAX, 1));
     }
 }

@@ -55,7 +55,7 @@ use squall_record::{
     Summary, micros,
 };
 use squall_scenario::file::length::TIMEOUT_SLACK;
-use squall_scenario::file::{ProcessAction, Scenario, SystemManifests};
+use squall_scenario::file::{ProcessAction, RoleRule, Scenario, SystemManifests};
 use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
 use squall_scenario::timeline::Timeline;
 use squall_workload::generated::Workload;
@@ -193,6 +193,11 @@ impl Runner {
         let mut outcome = RunnerOutcome::new(self.scenario.clone());
         self.progress.run_started(&self.journal);
         self.update_leaders(); // starts the observation
+        for role in &self.scenario.roles {
+            if let RoleRule::LastLogged(text) = &role.rule {
+                self.journal.retain_lines_with(text);
+            }
+        }
         declared::register(&self.scenario, &mut self.journal.reports());
         let timeline = Timeline::new(&self.scenario);
         let clients = self.clients().map(|name| self.platform.add_client(name));

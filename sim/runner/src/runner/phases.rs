@@ -138,9 +138,13 @@ impl Runner {
                 continue; // rejected by the scenario parser
             };
             let from_us = micros(offset + bounds.from);
-            let sessions = self
-                .journal
-                .with(|_, log| proxy_log::sessions(&log.lines, from_us, of, &pattern, pods));
+            let (sessions, dropped) = self.journal.with(|_, log| {
+                (proxy_log::sessions(&log.lines, from_us, of, &pattern, pods), log.dropped)
+            });
+            if dropped > 0 {
+                let what = "the log is too long to show which database served each request; shorten the run";
+                self.journal.add_unsupported(of, what);
+            }
             let ambiguous = recorder.with_range(bounds.from, bounds.to, |requests, range| {
                 let is_selected =
                     |request: &RequestRecord| clients.contains(request.client.as_str());

@@ -131,7 +131,7 @@ class RequestList {
 class LogPane {
   constructor(lines, dropped) {
     this.lines = lines;
-    this.dropped = dropped ? `; ${dropped} later lines were not recorded` : '';
+    this.dropped = dropped ? `; ${dropped} other lines were not recorded` : '';
     this.search = searchBox('Search logs', 'l');
     this.container = dropdown('Container', 'All containers', distinct(lines.map(({host}) => host)));
     this.count = make('p', {class: 'note count', role: 'status'});
