@@ -226,11 +226,15 @@ impl SweepSummary {
     /// Returns the reason why the sweep is inconclusive even if all checks of its runs passed.
     pub fn coverage_gap(&self) -> Option<String> {
         let count = self.properties.iter().filter(|one| one.is_never_satisfied()).count();
+        let mut unstarted = self.scenarios.iter().filter(|(_, counts)| counts.runs == 0);
         match count {
             _ if self.counts.has_only_no_effect() => {
                 Some("no fault had an effect in the runs that passed".to_owned())
             }
             _ if self.is_partial() => None,
+            _ if let Some((label, _)) = unstarted.next().filter(|_| self.counts.runs > 0) => {
+                Some(format!("{label} has no run"))
+            }
             0 => None,
             1 => Some("1 check was never satisfied".to_owned()),
             _ => Some(format!("{count} checks were never satisfied")),
@@ -290,6 +294,17 @@ mod tests {
             }
         }
         tally.summary("0/1".to_owned(), 10, ended, 0).verdict()
+    }
+
+    #[test]
+    fn sweep_in_which_a_scenario_has_no_run_is_inconclusive() {
+        let mut tally = SweepTally::new(["s", "other"].map(str::to_owned));
+        let outcome = serde_json::json!({"scenario": "s", "file": "s", "seed": 0, "verdict": "passed", "wall_ms": 0});
+        tally.add(&serde_json::from_value(outcome).unwrap());
+        let summary = |shard: &str| tally.summary(shard.to_owned(), 10, SweepEnding::Time, 0);
+        assert_eq!(summary("0/1").coverage_gap().unwrap(), "other has no run");
+        assert_eq!(summary("0/1").verdict(), SweepVerdict::Inconclusive);
+        assert_eq!(summary("0/2").verdict(), SweepVerdict::Passed);
     }
 
     #[test]
