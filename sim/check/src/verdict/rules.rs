@@ -55,13 +55,10 @@ impl Rules {
         !request.is_ok() && !matches!(request.outcome, HttpResult::Status(it) if is_ignored(it))
     }
 
-    /// Limits the quiet seconds to [`Recovery::SHORT_QUIET`].
+    /// Limits the quiet seconds.
     #[must_use]
-    pub fn with_short_quiet(self) -> Self {
-        let shorten = |it: Recovery| Recovery {
-            quiet: Some(Time(it.quiet().min(Recovery::SHORT_QUIET))),
-            ..it
-        };
+    pub fn with_quiet_at_most(self, time: Duration) -> Self {
+        let shorten = |it: Recovery| Recovery { quiet: Some(Time(it.quiet().min(time))), ..it };
         Self { recovery: self.recovery.map(shorten), ..self }
     }
 }
@@ -93,7 +90,7 @@ impl Recovery {
 
     /// The bounds of the default of [`Self::quiet`]. Health checks for `depends_on` often have a high
     /// `retries`.
-    const QUIET_MIN: Duration = Duration::from_secs(30);
+    pub const QUIET_MIN: Duration = Duration::from_secs(30);
     const QUIET_MAX: Duration = Duration::from_secs(300);
 
     /// Returns how long the system must be quiet.

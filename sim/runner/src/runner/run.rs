@@ -9,6 +9,7 @@ mod experiment;
 mod failpoints;
 mod final_reads;
 mod idle_time;
+mod late_effects;
 mod quiet_period;
 mod requested;
 mod rollout;
@@ -102,6 +103,8 @@ pub(super) struct ScenarioRun<'a> {
     experiments: Vec<Experiment>,
     /// When the faults were healed, during an ending. It remains set if an experiment ends the run.
     healed_us: Option<u64>,
+    /// When the faults of the last experiment that passed were healed.
+    last_healed_us: Option<u64>,
     quiet_period_us: Option<Range<u64>>,
     run_errors: Vec<Invariant>,
 }
@@ -139,6 +142,7 @@ impl<'a> ScenarioRun<'a> {
             branch: branch::BranchState::new(runner),
             experiments: Vec::new(),
             healed_us: None,
+            last_healed_us: None,
             quiet_period_us: None,
             run_errors: Vec::new(),
         }
@@ -169,8 +173,8 @@ impl<'a> ScenarioRun<'a> {
             let scenario = &self.runner.scenario;
             let phase = &scenario.phases[part.phases.start];
             let is_tested = phase.is_experiment && scenario.control.is_none();
-            if is_tested {
-                self.begin_experiment(phase).await;
+            if is_tested && !self.begin_experiment(phase).await {
+                break;
             }
             let from_us = micros(self.runner.platform.now());
             // The trace of an experiment must not depend on whether another follows it.

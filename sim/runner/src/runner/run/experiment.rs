@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use squall_check::impact;
-use squall_check::verdict::{self, Check, Rules};
+use squall_check::verdict::{self, Check, Recovery, Rules};
 use squall_record::{Experiment, RunRecord, Verdict, micros};
 use squall_scenario::file::{Fault, PropertySchedule, Scenario, ScenarioPhase};
 use squall_scenario::timeline::TimelinePart;
 use tokio::time::{sleep, sleep_until};
 
-use super::ScenarioRun;
 use super::ending::Ending;
+use super::{ScenarioRun, late_effects};
 use crate::runner::notes;
 
 /// The time in which the expectations of a phase are checked, once its requests have ended.
@@ -22,10 +22,33 @@ const CHECK_DELAY: Duration = Duration::from_millis(50);
 const WRITEBACK: Duration = Duration::from_secs(35);
 
 impl ScenarioRun<'_> {
-    /// Delays an experiment with a power loss, so that it does not discard files written at startup.
-    pub(super) async fn begin_experiment(&mut self, phase: &ScenarioPhase) {
+    /// Delays an experiment that could hide a late effect of an earlier one, or discard the files written at
+    /// startup. Returns true if the run continues.
+    pub(super) async fn begin_experiment(&mut self, phase: &ScenarioPhase) -> bool {
+        let runner = self.runner;
+        let so_far =
+            RunRecord { contacts: runner.platform.contacts(), ..runner.journal.timeline() };
+        if let Some(healed_us) = self.last_healed_us
+            && late_effects::could_hide(phase, &so_far, runner.platform.now())
+        {
+            let rules = runner.rules().with_quiet_at_most(Recovery::QUIET_MIN);
+            if !self.wait_until_quiet(&rules, healed_us).await || self.has_failed(&rules) {
+                self.healed_us = Some(healed_us);
+                self.report_not_run(phase, "the system did not remain quiet");
+                return false;
+            }
+        }
+
         if phase.steps.iter().any(|step| step.action.fault() == Some(&Fault::PowerOff)) {
             self.run_until(sleep_until(self.recorder.scenario_start() + WRITEBACK)).await;
+        }
+        true
+    }
+
+    fn report_not_run(&mut self, next: &ScenarioPhase, why: &str) {
+        if !self.runner.may_skip_experiments {
+            let why = format!("`{}` did not run, because {why}", next.name.value);
+            self.run_errors.push(Check::EveryStepIsDone.no_answer(why));
         }
     }
 
@@ -44,7 +67,9 @@ impl ScenarioRun<'_> {
         let mut schedules = runner.scenario.properties.iter().map(|it| it.schedule());
         let may_be_short = !schedules.any(|it| it == Some(PropertySchedule::Once));
         let has_ended = (may_be_short
-            && self.end(Ending::Experiment, &rules.clone().with_short_quiet()).await)
+            && self
+                .end(Ending::Experiment, &rules.clone().with_quiet_at_most(Recovery::SHORT_QUIET))
+                .await)
             || self.end(Ending::Experiment, &rules).await;
         let has_passed = has_ended && !self.has_failed(&rules);
 
@@ -62,16 +87,10 @@ impl ScenarioRun<'_> {
             )
         };
         if has_passed {
-            self.healed_us = None;
+            self.last_healed_us = self.healed_us.take();
             runner.progress.experiment_passed(&experiment);
-        } else if let Some(next) =
-            phases.get(part.phases.end).filter(|_| !runner.may_skip_experiments)
-        {
-            let why = format!(
-                "`{}` did not run, because `{}` ended the run",
-                next.name.value, experiment.name
-            );
-            self.run_errors.push(Check::EveryStepIsDone.no_answer(why));
+        } else if let Some(next) = phases.get(part.phases.end) {
+            self.report_not_run(next, &format!("`{}` ended the run", experiment.name));
         }
         self.experiments.push(experiment);
         has_passed
