@@ -100,7 +100,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ("squall-view", &[]),
         ("squall-antithesis", &[]),
         ("squall-history", &["squall-record"]),
-        ("squall-learn", &["squall-yaml"]),
+        ("squall-learn", &["squall-record", "squall-yaml"]),
         ("squall-units", &["squall-yaml"]),
         ("squall-disk", &["squall-fault"]),
         ("squall-engine", &["squall-disk", "squall-fault", "squall-host"]),

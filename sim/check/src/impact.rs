@@ -19,7 +19,7 @@ use std::ops::Range;
 
 use squall_record::{Experiment, FaultInterval, Name, Pods, RequestRecord, RunRecord};
 
-use crate::verdict::Rules;
+use crate::verdict::{self, Rules};
 
 /// The time of an event that has not occurred.
 pub const NEVER: u64 = u64::MAX;
@@ -87,6 +87,7 @@ pub fn measure(
         targets: observed.targets.iter().map(|it| (*it).to_owned()).collect(),
         request_effects: observed.request_effects(),
         call_effects: observed.call_effects(),
+        exits: verdict::exits_since(rules, so_far, from_us),
         recovery_us: observed.recovery_us(),
         recovers_slowly: observed.recovers_slowly(),
         ..Experiment::default()

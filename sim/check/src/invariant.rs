@@ -120,6 +120,7 @@ pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_re
             passed: result.passed,
             detail: result.detail,
             metrics: result.metrics,
+            read_back: result.read_back,
             blames: result.blames,
             cycle: result.cycle,
             anomalies: result.anomalies,

@@ -18,6 +18,8 @@ pub struct InvariantResult {
     pub cycle: Vec<Dependency>,
     /// The confirmed violations of a history checker.
     pub anomalies: Vec<Anomaly>,
+    /// See [`squall_record::Invariant::read_back`].
+    pub(crate) read_back: BTreeMap<String, u64>,
     /// The first violating request, if its index is not known.
     pub(crate) first: Option<Box<RequestRecord>>,
 }
@@ -32,6 +34,7 @@ impl InvariantResult {
             blames: Vec::new(),
             cycle: Vec::new(),
             anomalies: Vec::new(),
+            read_back: BTreeMap::new(),
             first: None,
         }
     }

@@ -11,15 +11,19 @@
 //! | `run` | the facts of a record that several checks share |
 //! | `crashes`, `exits` | `no-crash`, `no-oom-kill` and `no-unexpected-exit` |
 //! | `recovery`, `disturbance` | `services-recover`, and when a run may end |
+//! | `baseline`, `frequency` | how much of a disturbance the baseline exempts |
+//! | `verified` | what a run that passes has verified |
 //! | `truncation` | lost writes that a limit on the length of a read may explain |
 //! | `unsupported` | failures that Squall or the local machine may have caused |
 //!
 //! Out of scope: why a process exited, and which hosts communicated.
 
+mod baseline;
 mod control;
 mod crashes;
 mod disturbance;
 mod exits;
+mod frequency;
 mod recovery;
 mod rules;
 mod run;
@@ -28,10 +32,12 @@ mod table;
 mod tests;
 mod truncation;
 mod unsupported;
+mod verified;
 
-use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict};
+use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict, Verified};
 
 pub use control::{Control, ControlResult, Controls};
+pub(crate) use exits::since as exits_since;
 pub use recovery::{is_quiet, needs_quiet_period, quiet_period_left};
 pub use rules::{ClientRules, ExitRule, Recovery, Rules};
 use run::Run;
@@ -52,6 +58,8 @@ pub struct Decision {
     /// See [`Summary::unsupported`].
     pub unsupported: Vec<String>,
     pub notes: Vec<String>,
+    /// Set if the run passes.
+    pub verified: Option<Verified>,
 }
 
 /// The result of evaluating a built-in check.
@@ -76,10 +84,14 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
     let summary = &record.summary;
     let mut decision = Decision::default();
     let mut needed = None;
+    let mut has_recovered = false;
     for row in &CHECKS {
         match row.evaluate.map_or(CheckResult::Skipped, |evaluate| evaluate(&run)) {
             CheckResult::Skipped => {}
-            CheckResult::Passed => decision.checks.extend(rules.lists_passes.then(|| passed(row))),
+            CheckResult::Passed => {
+                has_recovered |= row.check == Check::ServicesRecover;
+                decision.checks.extend(rules.lists_passes.then(|| passed(row)));
+            }
             CheckResult::Failed(all) => {
                 let named = all.into_iter().map(|it| Invariant { name: row.name.to_owned(), ..it });
                 decision.checks.extend(named.filter(|it| !summary.is_accepted(it)));
@@ -111,6 +123,9 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
         Some(control) => return Err(control),
         None => Verdict::Passed,
     };
+    if decision.verdict == Verdict::Passed {
+        decision.verified = Some(verified::find(&run, has_recovered));
+    }
     Ok(decision)
 }
 
@@ -138,7 +153,8 @@ pub fn apply<E>(
             Err(it @ Control::Writes { .. }) => controls.writes = Some(run_control(it)?),
         }
     };
-    let Summary { invariants, exits, unsupported, notes, .. } = &mut record.summary;
+    let Summary { invariants, exits, unsupported, notes, scope, .. } = &mut record.summary;
+    scope.verified = decision.verified;
     *exits = decision.exits;
     decision
         .truncated

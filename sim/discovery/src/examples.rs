@@ -142,12 +142,13 @@ impl Prober<'_> {
         }
 
         let is_verified = !main.is_write() || !workload.invariants.is_empty();
-        // The last note summarizes the others.
-        let reasons = match &workload.notes[..] {
-            [reasons @ .., _] if !reasons.is_empty() => reasons.join("; "),
-            notes => notes.concat(),
-        };
+        let reasons = Vec::from_iter(workload.unchecked.iter().map(ToString::to_string)).join("; ");
         let failure = format!("no write example could be verified: {reasons}");
+
+        // Without a write among the examples, those of an OpenAPI document have been tried.
+        if !main.is_write() {
+            workload.unchecked.append(&mut results.workload.unchecked);
+        }
 
         // Other load would add items that are not checked.
         let written = Vec::from_iter(workload.write_paths.iter().map(|it| it.split('?').next()));
@@ -184,7 +185,7 @@ impl Prober<'_> {
 
 /// Returns the indices of the entry points that `origin` may refer to. Each rule that matches any
 /// of them removes the others.
-fn candidates(entries: &[EntryPoint], origin: &ExampleOrigin) -> Vec<usize> {
+pub(crate) fn candidates(entries: &[EntryPoint], origin: &ExampleOrigin) -> Vec<usize> {
     let host = origin.virtual_host.as_ref().unwrap_or(&origin.host);
     let rules: [&dyn Fn(&EntryPoint) -> bool; 4] = [
         &|entry| entry.host.as_ref() == Some(host),

@@ -14,6 +14,7 @@
 //! | `crash_loop` | ends the run early if a container keeps crashing |
 //! | `startup_race` | delays services that start before their dependencies |
 //! | `select` | chooses the requests, and derives timing and dependencies |
+//! | `unsent` | the reads among the examples that no client sends |
 //! | `software` | recognizes datastores and proxies by their programs |
 //! | `replicas` | finds identical replicas, and the clusters among them |
 //! | `negative_control` | the result if no request needs a datastore |
@@ -49,6 +50,7 @@ mod software;
 mod startup_race;
 mod targets;
 mod transport;
+mod unsent;
 mod upgrades;
 mod write_calls;
 

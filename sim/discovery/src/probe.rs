@@ -9,7 +9,7 @@ use squall_host::Mutex;
 use squall_host::net::Net;
 use squall_inspect::TrafficLog;
 use squall_learn::{ApiDocument, DerivedWorkload, ProbeActivity};
-use squall_record::{Failure, HttpResult, Name};
+use squall_record::{Failure, HttpResult, Name, UncheckedRequest};
 use squall_runner::evidence::FailedRequest;
 use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
@@ -133,6 +133,7 @@ impl ProbedPath {
             Some(HttpResult::Status(400..500)) => ERROR_WAIT,
             // The port probably serves another protocol.
             Some(HttpResult::Failure(Failure::Malformed | Failure::Tls)) => Duration::ZERO,
+            Some(HttpResult::Failure(Failure::TooLarge)) => Duration::ZERO,
             Some(HttpResult::Failure(Failure::Closed | Failure::Reset)) if any_works => ERROR_WAIT,
             Some(_) => startup,
         }
@@ -175,6 +176,11 @@ impl Prober<'_> {
                 && let Err(error) = self.derive_from_examples(&probed, results).await
             {
                 results.example_error = Some(error);
+            }
+            if has_writes && self.examples.document.is_some() {
+                let reason = "the writes among the examples replace them";
+                let writes = UncheckedRequest::new("the writes of the OpenAPI document", reason);
+                results.workload.unchecked.push(writes);
             }
             if results.workload.invariants.is_empty() {
                 results.write_failure =

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use crate::entry::{self, EntryPoint};
 use crate::probe::{CLIENT, ProbeResults, ProbedPath, Prober};
 use crate::replicas::Replicas;
-use crate::{Discovery, Examples, crash_loop, select, write_calls};
+use crate::{Discovery, Examples, crash_loop, select, unsent, write_calls};
 
 /// The seed of every discovery run, so that a project has only one default scenario.
 const SEED: u64 = 1;
@@ -86,8 +86,10 @@ pub fn discover(
     scenario.roles = replicas.iter().flat_map(Replicas::roles).collect();
     scenario.phases =
         vec![ScenarioPhase::new("discovery", PhaseLength::For(Duration::from_millis(1)))];
-    let program =
-        client(Arc::new((plan.clone(), entries.clone(), variables, examples)), state.clone());
+    let program = client(
+        Arc::new((plan.clone(), entries.clone(), variables, examples.clone())),
+        state.clone(),
+    );
     let workloads = vec![WorkloadClient { name: CLIENT.to_owned().into(), program }];
     let run = ScenarioPlan { workloads, ..with_scenario(plan, scenario) };
 
@@ -118,7 +120,10 @@ pub fn discover(
 
     if results.has_load() && hidden.is_empty() && anomalies.is_empty() && example_error.is_none() {
         let up_after = state.up_after.get().copied().unwrap_or_default();
+        let paths = results.paths.clone();
         let mut discovery = select::select(plan, &entries, results, &state.traffic, evidence);
+        unsent::add_reads(&mut discovery, plan, &examples, (&entries, &paths));
+        plan.secrets.mask(&mut discovery.workload.unchecked);
         discovery.system_startup = up_after;
         discovery.write_calls = write_calls::find(plan, &calls.lock(), &state.activities.lock());
         let confirmed =

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use squall_fault::disk::UnsyncedDiscard;
 use squall_host::Diagnostics;
+use squall_record::UncheckedRequest;
 use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, ExitRule, PhaseLength, ScenarioPhase};
 use squall_scenario::{Scenario, ScenarioPlan};
 
@@ -36,10 +37,7 @@ impl Discovery {
         let (clients, invariants) = clients::all(plan, found)?;
         let clusters = self.clusters();
         let planner = ExperimentPlanner { plan, found, clients: &clients, clusters, is_simulated };
-        // Other seeds and platforms may be slower.
-        let warm_up = found.startups.values().fold(found.warm_up * 3 / 2, |max, it| max.max(*it));
-        let warm_up_min = if is_simulated { WARM_UP_MIN } else { REAL_WARM_UP_MIN };
-        let warm_up = PhaseLength::For(warm_up_min + round_up(warm_up, SECOND));
+        let warm_up = PhaseLength::For(found.warm_up(is_simulated));
         let mut phases = vec![ScenarioPhase::new("warm-up", warm_up)];
         phases.extend(planner.experiments());
 
@@ -53,6 +51,7 @@ impl Discovery {
             clients,
             phases,
             invariants,
+            unchecked_requests: found.workload.unchecked.clone(),
             roles: found.replicas.iter().flat_map(Replicas::roles).collect(),
             ..Scenario::clone(&plan.scenario)
         };
@@ -72,6 +71,13 @@ impl Discovery {
         Ok(scenario)
     }
 
+    /// Returns the time after which the requests work, from when all containers are ready.
+    pub fn warm_up(&self, is_simulated: bool) -> Duration {
+        // Other seeds and platforms may be slower.
+        let measured = self.startups.values().fold(self.warm_up * 3 / 2, |max, it| max.max(*it));
+        round_up(measured, SECOND) + if is_simulated { WARM_UP_MIN } else { REAL_WARM_UP_MIN }
+    }
+
     /// Returns true if discovery found clients that write.
     pub fn has_writes(&self) -> bool {
         !self.workload.write_clients.is_empty()
@@ -88,11 +94,10 @@ impl Discovery {
         let workload = std::mem::take(&mut found.workload);
         (found.workload.read_clients, found.workload.notes) =
             (workload.read_clients, workload.notes);
-        if self.has_writes() {
-            found
-                .notes
-                .push("No writes are sent on a real platform without `--allow-writes`.".into());
-        }
+        let reason = "on a real platform, writes are sent only with `--allow-writes`";
+        let writes =
+            workload.collections.into_iter().map(|(it, _)| UncheckedRequest::new(it, reason));
+        found.workload.unchecked = writes.chain(workload.unchecked).collect();
         found
     }
 }

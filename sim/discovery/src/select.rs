@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use squall_inspect::TrafficLog;
 use squall_record::untrusted::list_names;
-use squall_record::{Event, HttpResult, Name, Pods, RunRecord, State, pod_name};
+use squall_record::{Event, HttpResult, Name, Pods, RunRecord, State, UncheckedRequest, pod_name};
 use squall_runner::evidence::Evidence;
 use squall_scenario::ScenarioPlan;
 
@@ -72,7 +72,8 @@ pub(crate) fn select(
     let mut datastores = holders.clone();
     let forwards = |name: &str| calls.iter().any(|it| it.0 == name && holders.contains_key(&it.1));
     datastores.retain(|name, files| !files.is_empty() || !forwards(name));
-    let (note, of_read) = unresponsive_note(entries, &results.paths, evidence).unzip();
+    let (unresponsive, of_read) = unresponsive(entries, &results.paths, evidence).unzip();
+    results.workload.unchecked.extend(unresponsive);
     let of_write = results.write_failure.iter().map(|request| evidence.of_request(request));
     let startup_ms: u64 = evidence.record.summary.startups.values().map(|it| it.assumed_ms).sum();
 
@@ -91,7 +92,7 @@ pub(crate) fn select(
         startups: startups(record, &pods),
         third_parties: third_parties(plan, record),
         latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
-        notes: note.iter().map(|note| plan.secrets.masked(note)).collect(),
+        notes: Vec::new(),
         evidence: of_write.chain(of_read.flatten()).map(|it| plan.secrets.masked(&it)).collect(),
         unsupported: record
             .summary
@@ -178,11 +179,11 @@ fn cover<'a>(
 
 /// Describes the external entry points whose server never responded, although another one works.
 /// Also returns the evidence for one request.
-fn unresponsive_note(
+fn unresponsive(
     entries: &[EntryPoint],
     paths: &[ProbedPath],
     evidence: Evidence<'_>,
-) -> Option<(String, Option<String>)> {
+) -> Option<(UncheckedRequest, Option<String>)> {
     let first_host = |path: &ProbedPath| path.traces.first()?.first().cloned();
     let working_hosts = Vec::from_iter(paths.iter().filter(|one| one.works()).map(first_host));
     let is_unresponsive = |path: &&ProbedPath| match path.result {
@@ -199,7 +200,9 @@ fn unresponsive_note(
     let failed = Vec::from_iter(failed);
     (!failed.is_empty()).then(|| {
         let (failures, quoted) = describe_failures(entries, &failed, evidence);
-        (format!("Not tested, because it fails without faults: {failures}"), quoted)
+        let origins = distinct(failed.iter().map(|it| entries[it.entry].origin.clone()));
+        let reason = format!("it fails without faults: {failures}");
+        (UncheckedRequest::new(origins.join(", "), reason), quoted)
     })
 }
 
@@ -243,7 +246,7 @@ fn by_depth(samples: &[Vec<String>]) -> Vec<String> {
     distinct(positions.into_iter().map(|(_, service)| service.clone()))
 }
 
-fn is_unsuitable(probed: &ProbedPath) -> bool {
+pub(crate) fn is_unsuitable(probed: &ProbedPath) -> bool {
     probed.is_rate_limited || probed.latency > SLOW
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use squall_record::UncheckedRequest;
+
 use crate::ApiTransport;
 use crate::names::{is_idempotency_key, is_in, words};
 use crate::probe::{ApiProbe, ProbeResponse, ProbeSession};
@@ -14,7 +16,10 @@ const STATUS_KEYS: &str = "success ok code errcode errno statuscode";
 
 /// Maximum number of collections that are tried, and that are used.
 pub(crate) const TRIED_MAX: usize = 10;
-pub(crate) const USED_MAX: usize = 4;
+const USED_MAX: usize = 4;
+
+/// The reason for which an update or a delete is not checked.
+pub(crate) const NOT_A_CREATION: &str = "only writes that create an item are sent";
 
 /// The number of items to write, which exceeds common default page sizes.
 const ITEM_COUNT: usize = 26;
@@ -117,13 +122,22 @@ pub(crate) fn push(verified: &mut Vec<VerifiedCollection>, mut collection: Verif
     verified.push(collection);
 }
 
-/// Returns the collections that retain their items. Adds notes about the others, and about the
-/// writes in `untried`.
+/// Returns why no further write is tried after `tried` others, of which some are `verified`.
+pub(crate) fn limit(tried: usize, verified: usize, is_exclusive: bool) -> Option<String> {
+    if is_exclusive && verified > 0 {
+        Some("a second login would end the session of the write that is checked".to_owned())
+    } else if verified >= USED_MAX {
+        Some(format!("at most {USED_MAX} writes are checked"))
+    } else {
+        (tried >= TRIED_MAX).then(|| format!("at most {TRIED_MAX} writes are tried"))
+    }
+}
+
+/// Returns the collections that retain their items, and adds the others to `unchecked`.
 pub(crate) async fn retain(
     verified: Vec<VerifiedCollection>,
-    mut untried: Vec<String>,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
-    notes: &mut Vec<String>,
+    unchecked: &mut Vec<UncheckedRequest>,
 ) -> Vec<VerifiedCollection> {
     let mut early = Vec::new();
     for collection in &verified {
@@ -145,10 +159,9 @@ pub(crate) async fn retain(
                 let status = status::find(&early, &status::read_items(&collection, probe).await);
                 retained.push(VerifiedCollection { status, ..collection });
             }
-            Err(reason) => notes.push(format!(
-                "{} is not checked: after {} s and another login, {reason}",
+            Err(reason) => unchecked.push(UncheckedRequest::new(
                 collection.write.name(),
-                RETENTION.as_secs()
+                format!("after {} s and another login, {reason}", RETENTION.as_secs()),
             )),
         }
     }
@@ -165,12 +178,6 @@ pub(crate) async fn retain(
             tokio::time::sleep(SAMPLE_PAUSE).await;
         }
         probe.transport.start_activity(ProbeActivity::Other);
-    }
-
-    if !untried.is_empty() {
-        let more = if untried.len() > 5 { ", …" } else { "" };
-        untried.truncate(5);
-        notes.push(format!("not tried, to keep the run short: {}{more}", untried.join(", ")));
     }
     retained
 }

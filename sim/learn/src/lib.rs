@@ -72,7 +72,12 @@ pub struct DerivedWorkload {
     /// The paths of the GET examples that add items, and so are not suitable as other load.
     #[serde(skip)]
     pub write_paths: Vec<String>,
-    /// What was derived, and what was left out.
+    /// The paths of the GET examples that the clients send.
+    #[serde(skip)]
+    pub read_paths: Vec<String>,
+    /// The writes that `invariants` do not check.
+    pub unchecked: Vec<squall_record::UncheckedRequest>,
+    /// What was derived.
     pub notes: Vec<String>,
     /// Writes that were lost or duplicated without any fault.
     pub anomalies: Vec<String>,

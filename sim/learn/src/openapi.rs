@@ -47,10 +47,11 @@ pub async fn derive(
     let mut notes = Vec::new();
     let candidates = writes::candidates(document);
     let access = auth::authenticate(document, &candidates, &mut probe, &mut notes).await;
+    let mut unchecked = Vec::new();
     let collections =
-        writes::verify_all(document, &candidates, &access, &mut probe, &mut notes).await;
+        writes::verify_all(document, &candidates, &access, &mut probe, &mut unchecked).await;
     let source =
         WorkloadSource { name: &document.source, origin: &document.origin, is_strict: true };
     let workload = render::workload(&source, &access, &collections, probe.is_rate_limited, notes);
-    DerivedWorkload { anomalies: probe.anomalies, ..workload }
+    DerivedWorkload { anomalies: probe.anomalies, unchecked, ..workload }
 }

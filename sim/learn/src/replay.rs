@@ -9,6 +9,7 @@ mod flows;
 mod reads;
 #[cfg(test)]
 mod tests;
+mod usage;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,27 +17,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use http::Method;
 
 use crate::access::ApiAccess;
-use crate::collection::{self, TRIED_MAX, USED_MAX, VerifiedCollection};
+use crate::collection::{self, NOT_A_CREATION, TRIED_MAX, VerifiedCollection};
 use crate::names::is_in;
 use crate::probe::{ApiProbe, ProbeResponse};
 use crate::render::{self, WorkloadSource};
 use crate::{ApiTransport, DerivedWorkload, ExampleRequest};
 use exchange::Exchange;
 use flows::is_token;
+use usage::{Attempt, ExampleUsage};
 
 /// No further write is tried after this number of requests.
 const REQUESTS_MAX: usize = 1500;
 
-/// Like [`crate::derive`], for `examples` in recorded order. `known_reads` are paths that work.
+/// Like [`crate::derive`], for the `given` examples in recorded order. `known_reads` are paths that work.
 pub async fn derive_from_examples(
     origin: &str,
-    examples: &[ExampleRequest],
+    given: &[ExampleRequest],
     known_reads: &[String],
     variables: &BTreeMap<String, String>,
     transport: &mut impl ApiTransport,
 ) -> DerivedWorkload {
     let mut examples =
-        Vec::from_iter(examples.iter().filter_map(|one| Exchange::parse(one, variables)));
+        Vec::from_iter(given.iter().filter_map(|one| Exchange::parse(one, variables)));
     let mut writes = candidates(&examples);
     if let Some(first) = writes.first_mut() {
         *first = add_read_credentials(&mut examples, *first);
@@ -46,22 +48,19 @@ pub async fn derive_from_examples(
     let mut search =
         Search { examples: &examples, known_reads, probe, access: ApiAccess::default() };
     let mut verified: Vec<VerifiedCollection> = Vec::new();
-    let mut untried = Vec::new();
-    let mut notes = Vec::new();
+    let mut attempts = BTreeMap::new();
     for (position, index) in writes.into_iter().enumerate() {
-        let step = &examples[index].step;
-        // An update could change the items or the user of a verified collection.
-        let is_last = step.method != Method::POST || search.access.is_exclusive;
-        let is_last = is_last || !is_likely(&examples[index]);
-        let is_exhausted = position >= TRIED_MAX || search.probe.request_count > REQUESTS_MAX;
-        if is_exhausted || verified.len() >= if is_last { 1 } else { USED_MAX } {
-            untried.push(step.name());
-            continue;
-        }
-        match search.learn(index).await {
-            Ok(collection) => collection::push(&mut verified, collection),
-            Err(reason) => notes.push(format!("{} is not checked: {reason}", step.name())),
-        }
+        let attempt = match search.reason_to_skip(&examples[index], position, verified.len()) {
+            Some(reason) => Attempt::Skipped(reason),
+            None => match search.learn(index).await {
+                Ok(collection) => {
+                    collection::push(&mut verified, collection);
+                    Attempt::Verified
+                }
+                Err(reason) => Attempt::Failed(reason),
+            },
+        };
+        attempts.insert(examples[index].route.clone(), attempt);
     }
 
     // Only a read can show that a GET request adds an item, so a failure needs no note.
@@ -76,11 +75,16 @@ pub async fn derive_from_examples(
     }
 
     let Search { mut probe, access, .. } = search;
-    let collections = collection::retain(verified, untried, &mut probe, &mut notes).await;
-    notes.splice(0..0, collections.iter().filter_map(login_note));
+    let mut unchecked = Vec::new();
+    let collections = collection::retain(verified, &mut probe, &mut unchecked).await;
+    let usage = ExampleUsage::new(given, variables, &attempts, &collections);
+    unchecked.extend(usage.unchecked);
+
+    let notes = collections.iter().filter_map(login_note).collect();
     let source = WorkloadSource { name: "the examples", origin, is_strict: false };
     let workload = render::workload(&source, &access, &collections, probe.is_rate_limited, notes);
-    DerivedWorkload { anomalies: probe.anomalies, write_paths, ..workload }
+    let read_paths = [usage.read_paths, write_paths.clone()].concat();
+    DerivedWorkload { anomalies: probe.anomalies, write_paths, read_paths, unchecked, ..workload }
 }
 
 struct Search<'a, T> {
@@ -88,6 +92,22 @@ struct Search<'a, T> {
     known_reads: &'a [String],
     probe: ApiProbe<'a, T>,
     access: ApiAccess,
+}
+
+impl<T: ApiTransport> Search<'_, T> {
+    /// Returns why a write is not tried after `tried` others, of which some are `verified`.
+    fn reason_to_skip(&self, write: &Exchange, tried: usize, verified: usize) -> Option<String> {
+        // An update could change the items or the user of a verified collection.
+        if verified > 0 && write.step.method != Method::POST {
+            Some(NOT_A_CREATION.to_owned())
+        } else if verified > 0 && !is_likely(write) {
+            Some(usage::UNLIKELY.to_owned())
+        } else if self.probe.request_count > REQUESTS_MAX {
+            Some(format!("the earlier examples needed more than {REQUESTS_MAX} requests"))
+        } else {
+            collection::limit(tried, verified, self.access.is_exclusive)
+        }
+    }
 }
 
 /// Returns the first example of each route that may add an item. Requests with a password or without

@@ -28,11 +28,23 @@ pub struct Experiment {
     /// Observed only in the simulation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub call_effects: Vec<CallEffect>,
+    /// The exits that no step caused, ordered by service. Those of jobs with status 0 are omitted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exits: Vec<ServiceExits>,
     /// The time from the end of the fault until the last failed request was sent.
     pub recovery_us: u64,
     /// True if requests failed for much longer than the restarted services need to start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recovers_slowly: bool,
+}
+
+/// The exits of the containers of one service during an experiment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceExits {
+    pub service: String,
+    pub count: usize,
+    /// The status of the last one.
+    pub status: i32,
 }
 
 /// What the faults of an experiment did to one kind of request.

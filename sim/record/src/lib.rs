@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`summary`] | verdict, phases and invariants; printed by `--format json` |
 //! | [`experiment`] | the result of one experiment of a run |
-//! | [`scope`] | what the workload exercised |
+//! | [`scope`], [`verified`] | what the workload exercised, and what a pass has verified |
 //! | [`failed_check`] | the name of a failed check |
 //! | [`signature`] | the identity of a failure |
 //! | [`anomaly`] | the violations that a history checker found |
@@ -84,6 +84,7 @@ pub mod text;
 pub mod timed_event;
 pub mod untrusted;
 pub mod value_trace;
+pub mod verified;
 pub mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,6 +132,7 @@ pub use summary::{
 pub use test_timing::{TestTimes, TestTiming};
 pub use timed_event::{TimedEvent, micros};
 pub use value_trace::{ValueCause, ValueTrace};
+pub use verified::{UncheckedRequest, Verified};
 pub use view::PhaseView;
 
 /// Everything recorded during a run.

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::name::Name;
 use crate::operation::Operation;
 
+/// The largest response body that a client reads.
+pub const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestRecord {
     pub client: Name,
@@ -156,8 +159,10 @@ pub enum Failure {
     GaveUp,
     /// The connection closed before the response was complete.
     Closed,
-    /// The response is not valid HTTP, or exceeds the client's size limit.
+    /// The response is not valid HTTP.
     Malformed,
+    /// The body exceeds [`RESPONSE_BYTES_MAX`], or the head exceeds the limits of the HTTP parser.
+    TooLarge,
     /// Not sent: the client had too many requests in flight.
     Overload,
     /// Not sent: the client's host ran out of ephemeral ports (EADDRNOTAVAIL).
@@ -193,6 +198,7 @@ impl fmt::Display for Failure {
             Self::GaveUp => "gave up",
             Self::Closed => "closed",
             Self::Malformed => "malformed",
+            Self::TooLarge => "too large",
             Self::Overload => "overload",
             Self::NoPort => "no free port",
             Self::Unexpected => "unexpected response",
@@ -258,6 +264,7 @@ mod tests {
             Failure::GaveUp,
             Failure::Closed,
             Failure::Malformed,
+            Failure::TooLarge,
             Failure::Other,
         ] {
             assert_eq!(outcome(failure), Outcome::Indeterminate, "{failure}");

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::operation::Operation;
 use crate::untrusted::{list_names, one_line};
-use crate::{ContactKind, Event, FailoverCounts, Outcome, Pods, RunRecord, State};
+use crate::{
+    ContactKind, Event, FailoverCounts, Outcome, Pods, RunRecord, State, UncheckedRequest, Verified,
+};
 
 /// Maximum number of services, and of settings, that are named next to a verdict.
 const NAMES_MAX: usize = 5;
@@ -30,6 +32,11 @@ pub struct Scope {
     /// `None` if the scenario has no role for a leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failovers: Option<FailoverCounts>,
+    /// `None` unless a run has passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verified: Option<Verified>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<UncheckedRequest>,
 }
 
 /// Whether a workload wrote. The access of a whole workload is the maximum of its parts.
@@ -54,8 +61,7 @@ impl Scope {
         for scope in scenarios {
             all.access = all.access.into_iter().chain(scope.access).min();
             all.no_traffic.extend(scope.no_traffic.iter().cloned());
-            all.unsimulated.extend(scope.unsimulated.iter().cloned());
-            all.add_failovers(scope);
+            all.accumulate(scope);
         }
         all
     }
@@ -68,11 +74,19 @@ impl Scope {
             _ => self.no_traffic.retain(|service| other.no_traffic.contains(service)),
         }
         self.access = self.access.max(other.access);
-        self.unsimulated.extend(other.unsimulated.iter().cloned());
-        self.add_failovers(other);
+        self.accumulate(other);
     }
 
-    fn add_failovers(&mut self, other: &Self) {
+    /// Adds the fields that combine in the same way for runs and for scenarios.
+    fn accumulate(&mut self, other: &Self) {
+        self.unsimulated.extend(other.unsimulated.iter().cloned());
+        if let Some(verified) = &other.verified {
+            self.verified.get_or_insert_default().extend(verified);
+        }
+        if self.unchecked != other.unchecked {
+            let new = other.unchecked.iter().filter(|it| !self.unchecked.contains(it));
+            self.unchecked.extend(Vec::from_iter(new.cloned()));
+        }
         if let Some(counts) = other.failovers {
             *self.failovers.get_or_insert_default() += counts;
         }
@@ -90,6 +104,11 @@ impl Scope {
             access,
             list("no traffic:", &self.no_traffic),
             list("not simulated:", &self.unsimulated),
+            match self.unchecked.len() {
+                0 => None,
+                1 => Some("1 request not checked".to_owned()),
+                count => Some(format!("{count} requests not checked")),
+            },
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
         if text.is_empty() { text } else { format!(" [{text}]") }

@@ -285,6 +285,9 @@ pub struct Invariant {
     /// Named counters from the invariant, used to compare runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metrics: BTreeMap<String, i64>,
+    /// See [`Verified::read_back`](crate::Verified::read_back). Only `set` has it, and only if it has passed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub read_back: BTreeMap<String, u64>,
     /// The requests involved in the first violation, as indices into the record's `requests`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blames: Vec<usize>,

@@ -93,6 +93,7 @@ impl EditText for RunRecord {
         origin.containers.edit_text(editor);
         if let Some(set) = experiment_set {
             set.experiments.edit_text(editor);
+            set.scope.edit_text(editor);
             edit(editor, Message, set.verdict_notes.iter_mut().chain(&mut set.nondeterminism));
         }
     }
@@ -148,14 +149,31 @@ impl EditText for Summary {
             edit(editor, Message, [&mut setting.what]);
         }
 
-        let mut keys = Vec::from_iter(std::mem::take(&mut scope.unsimulated));
-        keys.edit_text(editor);
-        scope.unsimulated.extend(keys);
+        scope.edit_text(editor);
         edit(
             editor,
             Message,
             [exits, notes, computation_notes, unsupported, nondeterminism].into_iter().flatten(),
         );
+    }
+}
+
+impl EditText for crate::Scope {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        let checks = self.verified.as_mut().map(|it| &mut it.checks);
+        for set in checks.into_iter().chain([&mut self.unsimulated]) {
+            let mut texts = Vec::from_iter(std::mem::take(set));
+            texts.edit_text(editor);
+            set.extend(texts);
+        }
+        self.verified.iter_mut().for_each(|it| edit_keys(editor, &mut it.read_back));
+        self.unchecked.edit_text(editor);
+    }
+}
+
+impl EditText for crate::UncheckedRequest {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit(editor, Message, [&mut self.request, &mut self.reason]);
     }
 }
 
@@ -190,6 +208,7 @@ impl EditText for Invariant {
         edit(editor, name_kind, [&mut self.name]);
         edit(editor, Message, [&mut self.detail]);
         edit(editor, Message, &mut self.help);
+        edit_keys(editor, &mut self.read_back);
         edit(editor, Message, self.cycle.iter_mut().map(|edge| &mut edge.reason));
         if let Some(symptom) = &mut self.symptom {
             edit(editor, Message, [&mut symptom.class, &mut symptom.message]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
+use squall_record::experiment::ServiceExits;
 use squall_record::untrusted::{list_names, one_line};
 use squall_record::{CallBehaviour, CallEffect, Experiment, RequestEffect, RequestImpact, Verdict};
 
@@ -36,12 +37,24 @@ pub(crate) fn detail(experiment: &Experiment) -> String {
         Some(reason) if experiment.verdict == Verdict::Inconclusive => {
             format!("inconclusive: {reason}")
         }
-        Some(reason) => reason,
+        Some(reason) if experiment.verdict == Verdict::Failed => reason,
+        Some(reason) => Vec::from_iter([reason].into_iter().chain(exits(experiment))).join("; "),
         None => {
             let calls = experiment.call_effects.iter().map(describe_call);
-            Vec::from_iter(calls.chain(describe_requests(experiment))).join("; ")
+            let all = exits(experiment).chain(calls).chain(describe_requests(experiment));
+            Vec::from_iter(all).join("; ")
         }
     }
+}
+
+fn exits(experiment: &Experiment) -> impl Iterator<Item = String> {
+    experiment.exits.iter().map(|ServiceExits { service, count, status }| {
+        let service = one_line(service, REASON_CHARS_MAX);
+        match count {
+            1 => format!("{service} exits with status {status}"),
+            _ => format!("{service} exits {count} times, last with status {status}"),
+        }
+    })
 }
 
 /// Returns the effect on one kind of request, without its name: `waits up to 4.9 s`.
@@ -153,6 +166,13 @@ mod tests {
             request_effects: effects.collect(),
             ..Experiment::default()
         })
+    }
+
+    #[test]
+    fn line_begins_with_the_services_that_exited() {
+        let exits = vec![ServiceExits { service: "api".to_owned(), count: 1, status: 3 }];
+        let experiment = Experiment { verdict: Verdict::Passed, exits, ..Experiment::default() };
+        assert_eq!(detail(&experiment), "api exits with status 3");
     }
 
     #[test]

@@ -7,11 +7,15 @@ use serde::Serialize;
 use squall_record::dump::StackDump;
 use squall_record::{BuildInfo, ContainerInfo, ExperimentSet, RunRecord, Summary, ValueTrace};
 
+use crate::coverage::Coverage;
+
 /// A run's summary, plus the context needed to interpret it.
 #[derive(Serialize)]
 struct Result<'a> {
     #[serde(flatten)]
     summary: &'a Summary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verified: Option<String>,
     containers: &'a [ContainerInfo],
     #[serde(skip_serializing_if = "Vec::is_empty")]
     value_traces: &'a Vec<ValueTrace>,
@@ -28,14 +32,18 @@ struct Result<'a> {
 struct SetResult<'a> {
     #[serde(flatten)]
     set: &'a ExperimentSet,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verified: Option<String>,
     run: Result<'a>,
 }
 
-/// Writes one JSON object and a newline. The keys are those of [`Summary`], plus `containers`,
+/// Writes one JSON object and a newline. The keys are those of [`Summary`], plus `verified`, `containers`,
 /// `value_traces`, `stacks`, `fingerprint`, `squall` and `date`. For a set of experiments, these are
 /// under `run`, after the keys of [`ExperimentSet`].
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let verified = Coverage::of_run(record).verified();
     let result = Result {
+        verified: None,
         summary: &record.summary,
         containers: &record.origin.containers,
         value_traces: &record.value_traces,
@@ -44,8 +52,10 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         build: &record.origin.build,
     };
     match &record.experiment_set {
-        Some(set) => serde_json::to_writer_pretty(&mut *out, &SetResult { set, run: result })?,
-        None => serde_json::to_writer_pretty(&mut *out, &result)?,
+        Some(set) => {
+            serde_json::to_writer_pretty(&mut *out, &SetResult { set, verified, run: result })?
+        }
+        None => serde_json::to_writer_pretty(&mut *out, &Result { verified, ..result })?,
     }
     writeln!(out)
 }

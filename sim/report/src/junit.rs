@@ -10,6 +10,7 @@ use std::io::{self, Write};
 use squall_record::{FailedCheck, RunRecord, Verdict};
 
 use crate::checks::{self, CheckRow};
+use crate::coverage::Coverage;
 use crate::escape::HtmlEscaped;
 use crate::{MARK, containers, evidence, headline, replay};
 use squall_record::untrusted::printable;
@@ -175,16 +176,27 @@ fn properties(record: &RunRecord) -> String {
     });
     let warning = replay::warning(record.nondeterminism());
     let warning = warning.map(|text| ("nondeterminism".to_owned(), text));
+    // A test case that has passed has no message.
+    let exits = record.experiments().iter().filter(|it| !it.exits.is_empty());
+    let exits = exits.map(|it| (it.name.clone(), crate::experiments::detail(it)));
     let suffix = headline::replaced_containers(record) + &record.scope().verdict_suffix();
     let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.verdict().as_str()));
     properties_element(
         (!suffix.is_empty())
             .then_some(verdict)
             .into_iter()
+            .chain(coverage_properties(Coverage::of_run(record)))
+            .chain(exits)
             .chain(build)
             .chain(warning)
             .chain(implementations),
     )
+}
+
+pub(crate) fn coverage_properties(
+    coverage: Coverage<'_>,
+) -> impl Iterator<Item = (String, String)> {
+    coverage.lines().into_iter().map(|(label, text)| (label.to_owned(), text))
 }
 
 /// Formats names and values as a suite's `properties` element, which is omitted if it is empty.

@@ -31,6 +31,7 @@ mod changes;
 mod checks;
 pub mod comparison;
 mod containers;
+mod coverage;
 pub mod dump;
 mod escape;
 mod evidence;

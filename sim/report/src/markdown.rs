@@ -5,6 +5,7 @@ use std::io::{self, Write};
 
 use squall_record::{Phase, RunRecord, Verdict};
 
+use crate::coverage::Coverage;
 use crate::time::millis;
 use crate::{MARK, checks, containers, evidence, experiments, headline, operation, outages};
 use squall_record::untrusted::{is_unprintable, list_names, one_line};
@@ -33,6 +34,9 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     }
     writeln!(out, "{}\n", Plain(&record.scope().verdict_suffix()))?;
 
+    for (label, text) in Coverage::of_run(record).lines() {
+        writeln!(out, "**{label}:** {}\n", Plain(&text))?;
+    }
     write_not_passed(out, record)?;
     write_table(out, record)?;
 

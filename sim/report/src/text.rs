@@ -15,6 +15,7 @@ use squall_record::{
     ContainerInfo, Log, Name, PhaseView, PlatformKind, RunRecord, Summary, Verdict,
 };
 
+use crate::coverage::{Coverage, NOT_CHECKED};
 use crate::time::{column, span};
 use crate::{containers, headline, operation};
 use squall_record::untrusted::printable;
@@ -148,6 +149,7 @@ impl<W: Write> TextReport<W> {
         summary::write_notes(out, summary)?;
 
         writeln!(out, "\n{}", verdict_line(record))?;
+        write_coverage(out, Coverage::of_run(record).lines())?;
         for note in &record.verdict_notes() {
             writeln!(out, "  {OPEN}{}{OPEN:#}", printable(note))?;
         }
@@ -227,6 +229,13 @@ pub fn log(log: &Log) -> String {
         text += &format!("{} more lines were dropped\n", log.dropped);
     }
     text
+}
+
+pub(crate) fn write_coverage(out: &mut impl Write, lines: Vec<(&str, String)>) -> io::Result<()> {
+    lines.into_iter().try_for_each(|(label, text)| {
+        let style = if label == NOT_CHECKED { OPEN } else { PLAIN };
+        writeln!(out, "  {style}{label}: {text}{style:#}")
+    })
 }
 
 fn verdict_line(record: &RunRecord) -> String {

@@ -226,7 +226,8 @@ impl Runner {
                 return outcome;
             }
         };
-        if matches!(self.scenario.control, Some(Control::Negative { .. })) {
+        if let Some(Control::Negative { delay, .. }) = self.scenario.control {
+            sleep(delay).await;
             self.stop_tested_services().await;
         }
         let setup_commands = self.journal.reports().command_count();
@@ -502,6 +503,7 @@ impl RunnerOutcome {
             let active_hosts = measured.active_hosts.as_ref();
             record.summary.scope = scope::from_record(&record, self.access, active_hosts);
         }
+        record.summary.scope.unchecked.clone_from(&self.scenario.unchecked_requests);
         self.leaders.record(&self.scenario.roles, &mut record);
         notes::explain_failed_startup(&mut record);
         let evidence = Evidence { record: &record, unlogged_errors: &journal.unlogged_errors() };

@@ -163,6 +163,8 @@ pub struct Scenario {
     pub negative_control: Option<Vec<Located<String>>>,
     /// Set if this is the control of another scenario. A file cannot set this.
     pub control: Option<Control>,
+    /// What the clients of a generated scenario omit of the examples. A file cannot set this.
+    pub unchecked_requests: Vec<squall_record::UncheckedRequest>,
     /// A test template that is declared in the file.
     pub commands: Vec<TestCommand>,
     pub antithesis: AntithesisSettings,

@@ -115,6 +115,7 @@ impl Test {
             exits: Vec::new(),
             negative_control: None,
             control: None,
+            unchecked_requests: Vec::new(),
             commands: Vec::new(),
             generated_workload: None,
             antithesis: Default::default(),

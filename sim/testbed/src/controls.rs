@@ -70,7 +70,8 @@ mod tests {
     fn control_runs_once_unless_it_fails() {
         let text = "scenario: x\nsystem: {compose: compose.yaml}";
         let scenario = Scenario::read("x.yaml".into(), text).unwrap();
-        let negative = Control::Negative { command_timeout: std::time::Duration::from_secs(8) };
+        let time = std::time::Duration::from_secs(8);
+        let negative = Control::Negative { delay: time, command_timeout: time };
         let [baseline, negative] = [Control::Baseline, negative]
             .map(|control| Scenario { control: Some(control), ..scenario.clone() });
         let cache = ControlCache::new();

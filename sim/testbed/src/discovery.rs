@@ -184,7 +184,8 @@ fn run_negative_control(
     let Ok(planned) = scenario.and_then(|it| project::plan(it, &project.programs)) else {
         return Ok(None);
     };
-    let control = planned.control(Control::Negative { command_timeout: Duration::ZERO });
+    let control = planned
+        .control(Control::Negative { delay: found.warm_up(true), command_timeout: Duration::ZERO });
 
     let record = preliminary::run(&*project.frontend, "stopping the datastores", |_| {
         let options = RunOptions { seed: BASELINE_SEED, ..RunOptions::default() };

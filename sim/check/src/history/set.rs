@@ -1,5 +1,7 @@
 //! The `set` invariant. See [`squall_history::set`].
 
+use std::collections::BTreeSet;
+
 use squall_history::set::{FUNCTIONS, SetOptions, check};
 use squall_history::{Ending, Finding, History, Limits};
 use squall_record::AnomalyKind;
@@ -54,7 +56,8 @@ impl InvariantCheck for SetInvariant {
         };
 
         let mut metrics = Vec::new();
-        let result = check_history(run, &self.of, FUNCTIONS, |all| {
+        let mut read_back = BTreeMap::new();
+        let mut result = check_history(run, &self.of, FUNCTIONS, |all| {
             if self.allow_truncated_reads {
                 metrics = measure(all);
             }
@@ -67,8 +70,14 @@ impl InvariantCheck for SetInvariant {
             {
                 anomalies.retain(|it| !is_absence(it.kind));
             }
+            if let Finding::Valid(_) = finding {
+                read_back = count_read_back(run, all);
+            }
             finding
         })?;
+        if result.passed == Some(true) {
+            result.read_back = read_back;
+        }
         Ok(metrics.into_iter().fold(result, |result, (name, value)| result.metric(name, value)))
     }
 }
@@ -76,6 +85,31 @@ impl InvariantCheck for SetInvariant {
 /// Returns true for the anomalies that a truncated read can cause.
 pub(crate) fn is_absence(kind: AnomalyKind) -> bool {
     matches!(kind, AnomalyKind::Lost | AnomalyKind::Divergent)
+}
+
+/// Counts, for each kind of request, the acknowledged elements that the last read of a node has returned.
+fn count_read_back(run: &RunRecord, history: &History<'_>) -> BTreeMap<String, u64> {
+    let with = |f: &'static str| {
+        history.entries.iter().filter(move |it| it.f.as_str() == f && it.outcome == Outcome::Ok)
+    };
+    let mut last = BTreeMap::new();
+    last.extend(with("read").map(|it| ((it.key.to_string(), &it.node), &it.output)));
+    let mut read = BTreeSet::new();
+    for ((key, _), output) in last {
+        read.extend(
+            output.as_array().into_iter().flatten().map(|it| (key.clone(), it.to_string())),
+        );
+    }
+
+    let mut counts = BTreeMap::new();
+    for add in with("add") {
+        let element = if add.input.is_null() { &add.output } else { &add.input };
+        if read.remove(&(add.key.to_string(), element.to_string())) {
+            let name = run.origin.describe_request(&run.requests[add.id]);
+            *counts.entry(name.to_owned()).or_default() += 1;
+        }
+    }
+    counts
 }
 
 fn measure(history: &History<'_>) -> Vec<(&'static str, usize)> {

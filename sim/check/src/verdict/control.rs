@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_record::{HttpResult, Invariant, PropertyKind, RunRecord, Summary, micros};
+use squall_record::{Invariant, PropertyKind, RunRecord, Summary};
 
-use super::{
-    CheckResult, CheckRow, Rules, Run, crashes, disturbance, is_decided_here, truncation,
-    unsupported,
-};
+use super::baseline::Ending;
+use super::frequency::{Class, Frequency};
+use super::{CheckResult, CheckRow, Rules, Run, crashes, is_decided_here, truncation, unsupported};
 
 /// The shortest time limit of a command in the negative control.
-const COMMAND_TIMEOUT_MIN_S: u64 = 8;
+const COMMAND_TIMEOUT_MIN: Duration = Duration::from_secs(8);
 
 /// A run of the scenario without faults, to which the verdict compares a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +20,8 @@ pub enum Control {
     Baseline,
     /// The services in [`Rules::negative_control`] are stopped before the first phase.
     Negative {
+        /// The time until then, in which services without a health check complete their startup.
+        delay: Duration,
         /// A command that is still running after this time does not pass.
         command_timeout: Duration,
     },
@@ -41,8 +42,11 @@ pub struct Controls {
 pub struct ControlResult {
     /// The services with an error exit after a successful start.
     pub(super) exiting_services: BTreeSet<String>,
-    /// The services that were not ready, and each client's kinds of errors, in the last quiet seconds.
-    pub(super) disturbed: BTreeSet<(String, Option<HttpResult>)>,
+    /// The services that were not ready, and each client's kinds of errors, at the end.
+    pub(super) disturbed: Vec<(Class, Frequency)>,
+    /// The clients that had succeeded, and the services with a container that had been ready, if they did not
+    /// work at all in the last quiet seconds.
+    pub(super) broken: BTreeSet<String>,
     serves: bool,
     /// Whether it has a declared check, and all of them passed.
     pub passes: bool,
@@ -64,14 +68,8 @@ impl ControlResult {
         let summary = &record.summary;
         let exits = run.exits();
         let exiting = exits.iter().filter(|it| it.is_error_after_start());
-        let mut disturbed = BTreeSet::new();
-        if let (Some(recovery), Some(period_us)) = (rules.recovery, &record.quiet_period_us) {
-            let from_us = period_us.end.saturating_sub(micros(recovery.quiet()));
-            // A client is disturbed from the start of a period until its first request.
-            let all = disturbance::all(&run, period_us.start, period_us.end).into_iter();
-            let last = all.filter(|it| it.depends_on_baseline() && it.to_us > from_us);
-            disturbed.extend(last.map(|it| it.class()));
-        }
+        let ending = Ending::new(&run);
+        let disturbed = ending.as_ref().map(Ending::frequencies).unwrap_or_default();
         let works = works(&run);
         let results = declared_results(summary);
         let syscalls = record.rejected_syscalls.iter().filter(|_| works);
@@ -81,6 +79,7 @@ impl ControlResult {
             interference: interference.filter(|_| has_errors).cloned(),
             exiting_services: exiting.map(|it| run.service(it.life.container).to_owned()).collect(),
             disturbed,
+            broken: ending.as_ref().map(Ending::broken).unwrap_or_default(),
             serves: serves(&run),
             passes: !results.is_empty() && results.iter().all(|it| *it == Some(true)),
             longest_reads: truncation::longest_reads(summary),
@@ -110,9 +109,10 @@ pub(super) fn checks_can_fail(run: &Run<'_>) -> CheckResult {
     let mut passed = run.record.summary.invariants.iter().filter(|it| it.passed == Some(true));
     match &run.controls.negative {
         _ if services.is_empty() => CheckResult::Skipped,
-        None => {
-            CheckResult::Needs(Control::Negative { command_timeout: command_timeout(run.record) })
-        }
+        None => CheckResult::Needs(Control::Negative {
+            delay: doubled(startup_us(run)),
+            command_timeout: doubled(duration_us(run.record)).max(COMMAND_TIMEOUT_MIN),
+        }),
         Some(control) if control.passes && !passed.any(|it| control.unmet.contains(&it.name)) => {
             CheckResult::NoAnswer(format!("the checks also pass without {}", services.join(", ")))
         }
@@ -120,15 +120,29 @@ pub(super) fn checks_can_fail(run: &Run<'_>) -> CheckResult {
     }
 }
 
-/// Returns twice the duration of a run without its startup and quiet period. It is rounded up to a power
-/// of two, so that most seeds share a control.
-fn command_timeout(record: &RunRecord) -> Duration {
-    let from_us = record.summary.phases.first().map_or(0, |phase| phase.from_ms * 1_000);
-    let quiet_us = record.quiet_period_us.as_ref().map_or(0, |it| it.end - it.start);
-    let duration_us = record.ended_us.unwrap_or(0).saturating_sub(from_us + quiet_us);
+/// Returns twice a time of a run. It is rounded up to a power of two, so that most seeds share a control.
+fn doubled(time_us: u64) -> Duration {
+    Duration::from_secs((2 * time_us).div_ceil(1_000_000).next_power_of_two())
+}
 
-    let timeout_s = (2 * duration_us).div_ceil(1_000_000).next_power_of_two();
-    Duration::from_secs(timeout_s.max(COMMAND_TIMEOUT_MIN_S))
+fn first_phase_us(record: &RunRecord) -> u64 {
+    record.summary.phases.first().map_or(0, |phase| phase.from_ms * 1_000)
+}
+
+/// Returns the time that the services took to listen, or the clients to get their first success.
+fn startup_us(run: &Run<'_>) -> u64 {
+    let listening_ms = run.record.summary.startups.values().filter_map(|it| it.listening_ms);
+    let successes = run.rules.clients.iter().filter(|it| it.has_load).filter_map(|client| {
+        run.requests.iter().find(|it| it.client.as_str() == client.name && it.is_ok())
+    });
+    let waits_us = successes.map(|it| it.ended_us().saturating_sub(first_phase_us(run.record)));
+    waits_us.chain(listening_ms.map(|time_ms| time_ms * 1_000)).max().unwrap_or(0)
+}
+
+/// Returns the duration of a run without its startup and quiet period.
+fn duration_us(record: &RunRecord) -> u64 {
+    let quiet_us = record.quiet_period_us.as_ref().map_or(0, |it| it.end - it.start);
+    record.ended_us.unwrap_or(0).saturating_sub(first_phase_us(record) + quiet_us)
 }
 
 /// Returns true if the system started, and a request of a client succeeded or none was sent.

@@ -1,7 +1,8 @@
 //! The periods in which a system is not quiet.
 
-use squall_record::{Fault, HttpResult, Name, Pod};
+use squall_record::{Fault, HttpResult, Name, Pod, RequestRecord};
 
+use super::frequency::Class;
 use super::run::{Exit, ONGOING};
 use super::{ExitRule, Run};
 
@@ -38,13 +39,12 @@ impl Disturbance<'_> {
         }
     }
 
-    /// Returns true if it does not count when the end of the baseline has one with the same [`Self::class`].
+    /// Returns true if it does not count when the end of the baseline has its [`Self::class`] about as often.
     pub(super) fn depends_on_baseline(&self) -> bool {
         !matches!(self.kind, DisturbanceKind::Exit(_))
     }
 
-    /// Returns the subject and, for a request, the kind of error.
-    pub(super) fn class(&self) -> (String, Option<HttpResult>) {
+    pub(super) fn class(&self) -> Class {
         let error =
             if let DisturbanceKind::Error(_, result) = self.kind { Some(result) } else { None };
         (self.subject.to_owned(), error)
@@ -102,18 +102,26 @@ fn unavailability<'a>(run: &'a Run<'a>, from_us: u64) -> Vec<Disturbance<'a>> {
     }
     for (index, request) in run.requests.iter().enumerate() {
         // A program may stop at any time, so its errors do not last until its next operation.
-        let operation = request.operation.as_ref().filter(|it| it.source == request.client);
         if request.is_reported()
             && !request.is_ok()
-            && operation.is_some_and(|it| it.complete_index.is_some())
+            && let Some(subject) = client(run, request)
         {
-            let subject = run.service(&request.client);
             let at_us = request.ended_us();
             let kind = DisturbanceKind::Error(index, request.outcome);
             all.push(Disturbance { subject, from_us: at_us, to_us: at_us, kind });
         }
     }
     all
+}
+
+/// Returns the client of a request, or the service whose main process has reported a completed operation.
+pub(super) fn client<'a>(run: &'a Run<'a>, request: &'a RequestRecord) -> Option<&'a str> {
+    if !request.is_reported() {
+        return Some(request.client.as_str());
+    }
+    let operation = request.operation.as_ref()?;
+    let counts = operation.source == request.client && operation.complete_index.is_some();
+    counts.then(|| run.service(&request.client))
 }
 
 /// Returns the periods from `from_us`, and from each failed request, until the client's next request.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use squall_record::experiment::ServiceExits;
 use squall_record::log::without_timestamp;
 use squall_record::untrusted::one_line;
-use squall_record::{Invariant, Terminator};
+use squall_record::{Invariant, RunRecord, Terminator};
 
 use super::run::{Exit, without_message};
-use super::{CheckResult, Control, ExitRule, Run, crashes};
+use super::{CheckResult, Control, Controls, ExitRule, Rules, Run, crashes};
 use crate::seconds;
 use crate::symptom::last_output;
 
@@ -64,12 +65,8 @@ pub(super) fn allow_exits(service: &str) -> String {
 /// Describes the last exit or tolerated crash of each service that `results` do not report.
 pub(super) fn list(run: &Run<'_>, results: &[Invariant]) -> Vec<String> {
     // A service that is not a job may have ended its startup by mistake, also with status 0.
-    let is_early = |Exit { life, exit, .. }: &Exit<'_>| {
-        // Kubernetes lets only the pods of jobs finish.
-        let is_job = life.pod.is_some_and(|pod| pod.node.is_some() && pod.is_final)
-            || run.rules.jobs.iter().any(|job| job == run.service(life.container));
-        exit.at_us - life.started_us < STARTED_US && !is_job
-    };
+    let is_early =
+        |it: &Exit<'_>| it.exit.at_us - it.life.started_us < STARTED_US && !it.is_of_job(run);
     let errors =
         run.exits().into_iter().filter(|it| it.exit.status != 0 || it.is_error() || is_early(it));
     let errors = errors.map(|Exit { life, exit, .. }| {
@@ -100,7 +97,31 @@ pub(super) fn list(run: &Run<'_>, results: &[Invariant]) -> Vec<String> {
     texts.collect()
 }
 
+/// Returns the exits of a run in progress that no step has caused since `from_us`.
+pub(crate) fn since(rules: &Rules, so_far: &RunRecord, from_us: u64) -> Vec<ServiceExits> {
+    let controls = Controls::default();
+    let run = Run::new(rules, so_far, &controls);
+    let is_completion = |it: &Exit<'_>| {
+        it.exit.status == 0 && (it.is_of_job(&run) || it.rule == Some(ExitRule::Allowed))
+    };
+
+    let mut by_service = BTreeMap::<&str, (usize, i32)>::new();
+    for one in run.exits().iter().filter(|it| it.exit.at_us >= from_us && !is_completion(it)) {
+        let entry = by_service.entry(run.service(one.life.container)).or_default();
+        *entry = (entry.0 + 1, one.exit.status);
+    }
+    let all = by_service.into_iter();
+    all.map(|(name, (count, status))| ServiceExits { service: name.to_owned(), count, status })
+        .collect()
+}
+
 impl Exit<'_> {
+    fn is_of_job(&self, run: &Run<'_>) -> bool {
+        // Kubernetes lets only the pods of jobs finish.
+        self.life.pod.is_some_and(|pod| pod.node.is_some() && pod.is_final)
+            || run.rules.jobs.iter().any(|job| job == run.service(self.life.container))
+    }
+
     /// Returns true for a status other than 0 or a kill by a probe, unless `exits` allows it.
     pub(super) fn is_error(&self) -> bool {
         (self.exit.status != 0 || self.life.terminator == Some(Terminator::Probe))

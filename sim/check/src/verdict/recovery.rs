@@ -9,12 +9,16 @@ use squall_units::Time;
 
 use super::disturbance::{self, Disturbance, DisturbanceKind};
 use super::exits::allow_exits;
+use super::frequency::{self, ALWAYS, Class, Frequency};
 use super::run::without_message;
 use super::{CheckResult, Control, Controls, Recovery, Rules, Run};
 use crate::{seconds, us};
 
 /// Docker's longest restart backoff.
 const DOCKER_BACKOFF_MAX: Duration = Duration::from_secs(60);
+
+/// The number of starts of the quiet seconds at which frequencies are compared with the baseline.
+const COMPARED_STARTS: u64 = 128;
 
 /// Returns true if a run in progress has something to recover from: a fault, or an exit with an error.
 pub fn needs_quiet_period(rules: &Rules, timeline: &RunRecord) -> bool {
@@ -39,7 +43,8 @@ pub fn quiet_period_left(
     };
     let run = Run { requests, ..Run::new(rules, timeline, &controls) };
     let period = QuietPeriod::new(&run, recovery, period_us);
-    let start_us = period.first_quiet_us(|it| !it.is_final()).min(period.deadline_us);
+    let start_us =
+        period.first_quiet_us(period.earliest_us, |it| !it.is_final()).min(period.deadline_us);
     Duration::from_micros(start_us.saturating_add(period.quiet_us).saturating_sub(period.end_us))
 }
 
@@ -60,14 +65,25 @@ pub(super) fn services_recover(run: &Run<'_>) -> CheckResult {
     if let Some(cause) = period.cause(is_exit) {
         return CheckResult::Failed(vec![period.violation(run, cause)]);
     }
-    let baseline = run.controls.baseline.as_ref();
-    let counts = |it: &Disturbance<'_>| {
-        is_exit(it) || baseline.is_none_or(|baseline| !baseline.disturbed.contains(&it.class()))
+    let baseline = match &run.controls.baseline {
+        _ if period.cause(|_| true).is_none() => return CheckResult::Passed,
+        None => return CheckResult::Needs(Control::Baseline),
+        Some(baseline) => baseline,
     };
-    match (period.cause(counts), baseline) {
-        (None, _) => CheckResult::Passed,
-        (Some(_), None) => CheckResult::Needs(Control::Baseline),
-        (Some(cause), Some(_)) => CheckResult::Failed(vec![period.violation(run, cause)]),
+
+    let frequencies = BTreeMap::from_iter(baseline.disturbed.iter().cloned());
+    let counts = |it: &Disturbance<'_>| is_exit(it) || !frequencies.contains_key(&it.class());
+    let violation = match period.cause(counts) {
+        Some(cause) => Some(period.violation(run, cause)),
+        None => period.excess(run, &frequencies, counts),
+    };
+    match (violation, period.cause(|it| baseline.broken.contains(it.subject))) {
+        (Some(violation), _) => CheckResult::Failed(vec![violation]),
+        (None, Some(cause)) => CheckResult::NoAnswer(format!(
+            "{}; it also stops working without faults",
+            period.violation(run, cause).detail
+        )),
+        (None, None) => CheckResult::Passed,
     }
 }
 
@@ -102,9 +118,13 @@ impl<'a> QuietPeriod<'a> {
         Self { healed_us, end_us, quiet_us, earliest_us, deadline_us, disturbances }
     }
 
-    /// Returns the start of the first quiet seconds, assuming that nothing happens after the end.
-    fn first_quiet_us(&self, counts: impl Fn(&Disturbance<'_>) -> bool) -> u64 {
-        let mut start_us = self.earliest_us;
+    /// Returns the latest start of quiet seconds that are in time and complete.
+    fn last_start_us(&self) -> u64 {
+        self.deadline_us.min(self.end_us.saturating_sub(self.quiet_us))
+    }
+
+    /// Returns the start of the first quiet seconds from `start_us`, assuming that nothing happens after the end.
+    fn first_quiet_us(&self, mut start_us: u64, counts: impl Fn(&Disturbance<'_>) -> bool) -> u64 {
         for one in self.disturbances.iter().filter(|it| counts(it)) {
             if one.from_us < start_us.saturating_add(self.quiet_us) {
                 start_us = start_us.max(one.to_us.min(self.end_us));
@@ -116,8 +136,8 @@ impl<'a> QuietPeriod<'a> {
     /// If the quiet seconds did not begin in time, returns a disturbance that prevented that. Exits
     /// come first and requests last, because the former often cause the latter.
     fn cause(&self, counts: impl Fn(&Disturbance<'_>) -> bool) -> Option<&Disturbance<'a>> {
-        let last_us = self.deadline_us.min(self.end_us.saturating_sub(self.quiet_us));
-        if self.first_quiet_us(&counts) <= last_us {
+        let last_us = self.last_start_us();
+        if self.first_quiet_us(self.earliest_us, &counts) <= last_us {
             return None;
         }
         self.disturbances.iter().filter(|it| counts(it)).max_by_key(|it| {
@@ -128,6 +148,44 @@ impl<'a> QuietPeriod<'a> {
             };
             (it.to_us > last_us, rank, it.to_us)
         })
+    }
+
+    /// Returns a violation if all quiet seconds without a disturbance that `counts` have another one much more often
+    /// than the baseline.
+    fn excess(
+        &self,
+        run: &Run<'_>,
+        baseline: &BTreeMap<Class, Frequency>,
+        counts: impl Fn(&Disturbance<'_>) -> bool,
+    ) -> Option<Invariant> {
+        let last_us = self.last_start_us();
+        let step_us = last_us.saturating_sub(self.earliest_us).div_ceil(COMPARED_STARTS);
+        let first = self.first_quiet_us(self.earliest_us, &counts);
+        let starts_us = std::iter::successors(Some(first), |start_us| {
+            let next_us = last_us.min(start_us + step_us);
+            (*start_us < last_us).then(|| self.first_quiet_us(next_us, &counts))
+        });
+
+        let mut last = None;
+        for start_us in starts_us.take_while(|it| *it <= last_us) {
+            let all =
+                frequency::measure(run, &self.disturbances, start_us..start_us + self.quiet_us);
+            let compared = all.into_iter().filter_map(|(class, now)| {
+                let before = *baseline.get(&class)?;
+                (now > frequency::exempt(before)).then_some((class, now, before))
+            });
+            // Containers come first, as in `cause`.
+            last = Some(compared.min_by_key(|((_, error), ..)| error.is_some())?);
+        }
+
+        let (class, now, before) = last?;
+        let cause = self.disturbances.iter().filter(|it| it.class() == class);
+        let mut violation = self.violation(run, cause.max_by_key(|it| it.to_us)?);
+        if class.1.is_some() {
+            let [now, before] = [now, before].map(|it| (100 * it).div_ceil(ALWAYS));
+            violation.detail += &format!(" ({now}% of them, and {before}% without faults)");
+        }
+        Some(violation)
     }
 
     fn violation(&self, run: &Run<'_>, cause: &Disturbance<'_>) -> Invariant {

@@ -253,6 +253,115 @@ fn baseline_exempts_only_its_own_kinds_of_errors() {
 }
 
 #[test]
+fn baseline_exempts_an_error_only_at_about_its_frequency() {
+    // Of every `period` requests, `count` fail.
+    let failing = |run: Case, (count, period): (u64, u64)| {
+        run.errors((5..170).filter(|at| at % period < count))
+    };
+    for (before, after, verdict) in [
+        ((1, 25), (1, 25), "passed"),
+        ((1, 25), (1, 12), "passed"),
+        ((1, 25), (1, 4), "failed services-recover"),
+        ((1, 25), (1, 1), "failed services-recover"),
+        ((5, 20), (5, 20), "passed"),
+        ((1, 2), (2, 3), "passed"),
+        ((1, 2), (1, 1), "failed services-recover"),
+        ((4, 5), (1, 1), "failed services-recover"),
+    ] {
+        let run = failing(Case::with_kill(170), after);
+        assert_eq!(run.against(&failing(baseline(), before)), verdict, "{before:?} {after:?}");
+    }
+
+    let Case { rules, mut record } = failing(Case::with_kill(170), (1, 1));
+    let control = ControlResult::new(&rules, &failing(baseline(), (1, 25)).record);
+    apply(&rules, &mut record, |_| Ok::<_, ()>(control.clone())).unwrap();
+    let detail = &record.summary.invariants[0].detail;
+    assert!(detail.ends_with("503 (100% of them, and 4% without faults)"), "{detail}");
+}
+
+#[test]
+fn frequency_of_errors_does_not_depend_on_the_load_while_they_occur() {
+    let bursts = |run: Case| run.errors((5..170).filter(|at| at % 20 < 2));
+    let mut run = bursts(Case::with_kill(170));
+    let repeated =
+        run.record.requests.iter().flat_map(|it| vec![it.clone(); if it.is_ok() { 1 } else { 50 }]);
+    run.record.requests = repeated.collect();
+    assert_eq!(run.against(&bursts(baseline())), "passed");
+}
+
+#[test]
+fn baseline_exempts_an_unready_container_only_for_about_as_long() {
+    let flapping = |run: Case| {
+        (10..165).step_by(20).fold(run, |run, at_s| {
+            run.state("api", at_s, false, false).state("api", at_s + 2, true, false)
+        })
+    };
+    let unready = |run: Case| run.state("api", 6, false, false);
+    assert_eq!(flapping(Case::with_kill(170)).against(&flapping(baseline())), "passed");
+    let mut never_ready = unready(baseline());
+    never_ready.record.changes.retain(|it| it.at_us > 0);
+    assert_eq!(unready(Case::with_kill(170)).against(&never_ready), "passed");
+    assert_eq!(
+        unready(Case::with_kill(170)).against(&flapping(baseline())),
+        "failed services-recover"
+    );
+}
+
+#[test]
+fn recovery_has_no_answer_if_the_system_stops_working_without_faults() {
+    let no_answer = "inconclusive services-recover";
+    let run = Case::with_kill(170).errors(5..170);
+    assert_eq!(run.against(&baseline().errors(60..170)), no_answer);
+    let unready = |run: Case| run.state("api", 6, false, false);
+    assert_eq!(unready(Case::with_kill(170)).against(&unready(baseline())), no_answer);
+}
+
+#[test]
+fn negative_control_waits_for_the_startup_that_the_run_had() {
+    let delay_s = |run: Case| {
+        let rules = Rules { negative_control: vec!["db".to_owned()], ..run.rules };
+        match decide(&rules, &run.record, &Controls::default()) {
+            Err(Control::Negative { delay, .. }) => delay.as_secs(),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(delay_s(Case::new(60)), 1);
+    assert_eq!(delay_s(Case::new(60).errors(0..5)), 16);
+
+    let mut run = Case::new(60);
+    let startup = squall_record::Startup { assumed_ms: 0, listening_ms: Some(3_000) };
+    run.record.summary.startups.insert("api".to_owned(), startup);
+    assert_eq!(delay_s(run), 8);
+}
+
+#[test]
+fn response_above_the_limit_of_the_client_makes_a_run_inconclusive() {
+    let mut run = Case::new(60).declared("no-failed-request", Some(false));
+    run.record.requests[3].outcome = HttpResult::Failure(squall_record::Failure::TooLarge);
+    let decision = decide(&run.rules, &run.record, &Controls::default()).unwrap();
+    assert_eq!(decision.verdict, Verdict::Inconclusive);
+    assert!(decision.unsupported[0].contains("64 MiB"), "{decision:?}");
+}
+
+#[test]
+fn pass_states_only_what_was_verified() {
+    let line = |Case { rules, mut record }| {
+        apply(&rules, &mut record, |_| Ok::<_, ()>(ControlResult::default())).unwrap();
+        record.summary.scope.verified.map(|it| it.to_string()).unwrap_or_default()
+    };
+    assert_eq!(line(Case::new(60)), "only that the system starts");
+    assert_eq!(line(Case::with_kill(60)), "the system recovered from the faults");
+    assert_eq!(
+        line(Case::with_kill(60).step("db", 6, wipe()).declared("a", Some(true))),
+        "checks: a"
+    );
+    assert_eq!(line(Case::with_kill(60).declared("a", Some(false))), "");
+    let mut unchecked = Case::with_kill(60);
+    unchecked.rules.recovery = None;
+    assert_eq!(line(unchecked), "only that the system starts");
+}
+
+#[test]
 fn only_damaged_files_exempt_their_container_the_clients_and_health_checks() {
     let killed = Case::new(170).step("db", 5, ProcessAction::Kill).exit("db", 5, 137, false);
     let killed = killed.errors(5..170).state("api", 6, false, false);
@@ -300,7 +409,7 @@ fn time_limit_of_the_negative_control_follows_the_duration_of_the_run() {
         run.rules.negative_control = vec!["api".to_owned()];
         run.record.quiet_period_us = Some(duration_s * S..(duration_s + 30) * S);
         match decide(&run.rules, &run.record, &Controls::default()) {
-            Err(Control::Negative { command_timeout }) => command_timeout.as_secs(),
+            Err(Control::Negative { command_timeout, .. }) => command_timeout.as_secs(),
             other => panic!("{other:?}"),
         }
     };
@@ -320,6 +429,18 @@ fn exit_after_ten_seconds_fails_if_it_needs_no_fault() {
     assert_eq!(run.against(&baseline().restart(3, 1)), "passed");
     assert_eq!(run.against(&baseline().restart(90, 1)), "failed no-unexpected-exit");
     assert_eq!(run.declared("set", Some(false)).verdict(), "failed");
+}
+
+#[test]
+fn experiment_lists_the_exits_that_its_steps_did_not_cause() {
+    let exits = |run: Case| {
+        let all = exits_since(&run.rules, &run.record, 4 * S).into_iter();
+        Vec::from_iter(all.map(|it| (it.service, it.count, it.status)))
+    };
+    let run = Case::with_kill(60).restart(1, 1);
+    assert_eq!(exits(run.clone()), []);
+    assert_eq!(exits(run.clone().restart(6, 0).restart(9, 2)), [("api".to_owned(), 2, 2)]);
+    assert_eq!(exits(run.restart(6, 0).rule("api", ExitRule::Allowed)), []);
 }
 
 #[test]
@@ -368,7 +489,7 @@ fn system_that_never_serves_is_inconclusive() {
 fn checks_that_pass_in_the_negative_control_are_inconclusive() {
     let mut run = Case::new(20).declared("tests", Some(true));
     run.rules.negative_control = vec!["api".to_owned()];
-    assert_eq!(run.verdict(), "needs Negative { command_timeout: 64s }");
+    assert_eq!(run.verdict(), "needs Negative { delay: 1s, command_timeout: 64s }");
     assert_eq!(run.clone().declared("other", None).verdict(), "inconclusive");
     assert_eq!(run.against(&run), "inconclusive checks-can-fail");
     assert_eq!(run.against(&Case::new(20).declared("tests", Some(false))), "passed");
@@ -440,7 +561,10 @@ fn only_a_failure_on_an_overloaded_machine_is_inconclusive() {
     assert_eq!(run.clone().declared("set", Some(false)).verdict(), "inconclusive");
     let mut baseline = baseline().errors([150]);
     baseline.record.overload = run.record.overload;
-    assert_eq!(Case::with_kill(170).errors(5..170).against(&baseline), "inconclusive");
+    assert_eq!(
+        Case::with_kill(170).errors((5..170).step_by(25)).against(&baseline),
+        "inconclusive"
+    );
 }
 
 #[test]

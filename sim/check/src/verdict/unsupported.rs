@@ -1,9 +1,10 @@
 //! Finds what may have made a run or its baseline fail, and would not occur in production: a syscall that Squall does
-//! not support, or an overloaded machine.
+//! not support, a response that its clients cannot read, or an overloaded machine.
 
 use std::collections::BTreeSet;
 
-use squall_record::{RejectedSyscall, RejectionKind};
+use squall_record::request::RESPONSE_BYTES_MAX;
+use squall_record::{Failure, HttpResult, RejectedSyscall, RejectionKind};
 
 use super::{Control, Run, control};
 
@@ -16,6 +17,7 @@ pub(super) fn possible_causes(
     let mut causes = Vec::from_iter(run.record.overload.clone().filter(|_| has_failed));
     let interference = run.controls.baseline.as_ref().and_then(|it| it.interference.as_ref());
     causes.extend(interference.map(|what| format!("in the baseline, {what}")));
+    causes.extend(oversized_response(run));
     let mut notes = Vec::new();
     let mut seen = BTreeSet::new();
     let serves = control::serves(run);
@@ -32,6 +34,17 @@ pub(super) fn possible_causes(
         list.push(format!("{}: {}", call.container, call.what));
     }
     Ok((causes, notes))
+}
+
+/// Such a request counts as an error, which could fail a check, or be exempted and test nothing.
+fn oversized_response(run: &Run<'_>) -> Option<String> {
+    let request =
+        run.requests.iter().find(|it| it.outcome == HttpResult::Failure(Failure::TooLarge))?;
+    Some(format!(
+        "the response to {} exceeds the limits of Squall's clients, {} MiB and 100 headers; request a smaller one",
+        run.record.origin.describe_request(request),
+        RESPONSE_BYTES_MAX >> 20
+    ))
 }
 
 /// Identifies a call across the replicas of a service, and across runs.

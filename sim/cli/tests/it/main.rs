@@ -14,6 +14,7 @@ mod compare;
 mod compose;
 mod confinement;
 mod container;
+mod coverage;
 mod default_properties;
 mod deployments;
 mod discovery;

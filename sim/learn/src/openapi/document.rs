@@ -22,6 +22,8 @@ pub struct ApiDocument {
     /// The base path of all operations, without a trailing slash.
     pub(crate) prefix: String,
     pub(crate) operations: Vec<ApiOperation>,
+    /// The method and the absolute path of each PUT, PATCH and DELETE operation.
+    pub(crate) updates: Vec<String>,
     pub(crate) schemes: Vec<SecurityScheme>,
 }
 
@@ -68,10 +70,19 @@ impl ApiDocument {
             root.pointer("/components/securitySchemes").or(root.get("securityDefinitions"));
         let schemes = schemes.and_then(Value::as_object).into_iter().flatten();
         let (origin, url_prefix) = split_url(base_url);
+        let prefix = base_path(&root).unwrap_or(url_prefix.to_owned());
+        let prefix = prefix.trim_end_matches('/');
+        let updates = paths.iter().flat_map(|(path, item)| {
+            let item = dereference(&root, item);
+            let methods =
+                ["put", "patch", "delete"].into_iter().filter(|it| item.get(it).is_some());
+            methods.map(move |method| format!("{} {prefix}{path}", method.to_uppercase()))
+        });
         Ok(Self {
             source: source.to_owned(),
             origin: origin.to_owned(),
-            prefix: base_path(&root).unwrap_or(url_prefix.to_owned()).trim_end_matches('/').into(),
+            prefix: prefix.to_owned(),
+            updates: updates.take(OPERATIONS_MAX).collect(),
             operations: operations.flatten().take(OPERATIONS_MAX).collect(),
             schemes: schemes.filter_map(|(_, one)| read_scheme(dereference(&root, one))).collect(),
         })

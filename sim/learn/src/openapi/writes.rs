@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use http::Method;
 use serde_json::Value;
+use squall_record::UncheckedRequest;
 
 use super::auth::generated_post;
 use super::body::{self, BodyStyle, is_expiry};
@@ -11,7 +12,7 @@ use super::document::{ApiOperation, ApiParameter};
 use super::reads;
 use super::references::{References, parameter_name};
 use crate::access::ApiAccess;
-use crate::collection::{self, TRIED_MAX, USED_MAX, VerifiedCollection};
+use crate::collection::{self, NOT_A_CREATION, VerifiedCollection};
 use crate::json::{scalars, to_text};
 use crate::names::{is_idempotency_key, is_in, words};
 use crate::probe::{ApiProbe, ProbeResponse};
@@ -75,30 +76,39 @@ pub(crate) fn singular(name: &str) -> String {
     }
 }
 
-/// Returns the collections that can be checked, and adds a note about the others.
+/// Returns the collections that can be checked, and adds the other writes of the document to `unchecked`.
 pub(crate) async fn verify_all(
     document: &ApiDocument,
     candidates: &[CollectionCandidate<'_>],
     access: &ApiAccess,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
-    notes: &mut Vec<String>,
+    unchecked: &mut Vec<UncheckedRequest>,
 ) -> Vec<VerifiedCollection> {
+    let name = |operation| format!("POST {}", document.path(operation));
     let mut verified: Vec<VerifiedCollection> = Vec::new();
-    let mut untried = Vec::new();
-    let used_max = if access.is_exclusive { 1 } else { USED_MAX };
     for (index, candidate) in candidates.iter().enumerate() {
-        let name = format!("POST {}", document.path(candidate.create));
-        let is_too_slow = candidate.create.has_password() && !verified.is_empty();
-        if index >= TRIED_MAX || verified.len() == used_max || is_too_slow {
-            untried.push(name);
-            continue;
-        }
-        match verify(document, candidate, access, probe).await {
+        let result = match collection::limit(index, verified.len(), access.is_exclusive) {
+            Some(reason) => Err(reason),
+            None if candidate.create.has_password() && !verified.is_empty() => {
+                Err("a write with a password is slow, and is sent only if no other works".into())
+            }
+            None => verify(document, candidate, access, probe).await,
+        };
+        match result {
             Ok(collection) => collection::push(&mut verified, collection),
-            Err(reason) => notes.push(format!("{name} is not checked: {reason}")),
+            Err(reason) => unchecked.push(UncheckedRequest::new(name(candidate.create), reason)),
         }
     }
-    collection::retain(verified, untried, probe, notes).await
+    let retained = collection::retain(verified, probe, unchecked).await;
+
+    let others = document.with_method(Method::POST).filter(|post| {
+        !is_in(CREDENTIAL_WORDS, &singular(&post.last_segment()))
+            && candidates.iter().all(|it| it.create.path != post.path)
+    });
+    let reason = "Squall found no body for it, or no read of its items, in the document";
+    unchecked.extend(others.map(|it| UncheckedRequest::new(name(it), reason)));
+    unchecked.extend(document.updates.iter().map(|it| UncheckedRequest::new(it, NOT_A_CREATION)));
+    retained
 }
 
 /// Returns the segments of a path in a form that is the same for all operations on a collection.

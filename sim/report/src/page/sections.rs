@@ -9,6 +9,7 @@ use squall_record::{
 
 use super::selection::NotableRequest;
 use crate::checks::{self, CheckRow};
+use crate::coverage::{Coverage, NOT_CHECKED};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
 use crate::explanation::{Explanation, Size};
 use crate::time::{clock, millis, span};
@@ -149,7 +150,15 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
     if !scope.is_empty() {
         write!(out, "<span class=\"open\">{}</span>", HtmlEscaped(&scope))?;
     }
-    writeln!(out, "</p>")
+    writeln!(out, "</p>")?;
+    write_coverage(out, Coverage::of_run(record))
+}
+
+pub(super) fn write_coverage(out: &mut impl Write, coverage: Coverage<'_>) -> io::Result<()> {
+    coverage.lines().into_iter().try_for_each(|(label, text)| {
+        let class = if label == NOT_CHECKED { "about open" } else { "about" };
+        writeln!(out, "<p class=\"{class}\"><b>{label}:</b> {}</p>", HtmlWithCode(&text))
+    })
 }
 
 /// Returns, for example, `Run in the simulation with seed 7, 2026-12-24 18:00 UTC by Squall 0.1.0`.

@@ -10,6 +10,7 @@ use squall_record::sweep::{
 use squall_record::{BuildInfo, Signature};
 
 use super::{NamedRun, anchor, sections, with_overview};
+use crate::coverage::Coverage;
 use crate::escape::{HtmlEscaped, HtmlWithCode};
 use crate::replay::checked;
 use crate::sweep::findings::evidence;
@@ -99,6 +100,7 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
             HtmlEscaped(&containers::describe_build(&sweep.build))
         )?;
 
+        super::sections::write_coverage(out, Coverage::of_sweep(summary))?;
         for warning in &replay::warnings(sweep.report) {
             writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
         }

@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use squall_record::sweep::{PropertyTally, SweepEnding, SweepVerdict, VerdictCounts, label};
 
 use super::{SweepReport, replay, verdict_word};
+use crate::coverage::Coverage;
 use crate::junit::{JunitCase, properties_element, write_suites};
 use crate::replay::warning;
 use squall_record::untrusted::printable;
@@ -21,7 +22,9 @@ pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result
     });
     let suffix = summary.verdict_suffix();
     let verdict = ("verdict".to_owned(), format!("{}{suffix}", verdict_word(summary)));
-    let verdict = properties_element((!suffix.is_empty()).then_some(verdict));
+    let verdict = (!suffix.is_empty()).then_some(verdict).into_iter();
+    let coverage = crate::junit::coverage_properties(Coverage::of_sweep(summary));
+    let verdict = properties_element(verdict.chain(coverage));
     write_suites(out, "sweep", &Vec::from_iter(suites), "", verdict)
 }
 

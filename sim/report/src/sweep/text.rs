@@ -11,6 +11,7 @@ use squall_record::sweep::{
 };
 
 use super::{SweepReport, per_minute, properties, run_count};
+use crate::coverage::Coverage;
 use crate::replay::warning;
 use crate::text::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable};
 use squall_record::describe_invariant;
@@ -222,7 +223,9 @@ pub(super) fn last_line(
     let word = super::verdict_word(summary);
     let runs = summary.counts.runs;
     let planned = summary.planned;
-    write!(out, "\n{style}{word}{style:#}: {}", run_count(runs))?;
+    writeln!(out)?;
+    crate::text::write_coverage(out, Coverage::of_sweep(summary).brief())?;
+    write!(out, "{style}{word}{style:#}: {}", run_count(runs))?;
 
     if runs < planned {
         let why = match summary.ended {

@@ -13,7 +13,10 @@ use squall_record::{
     Access, Experiment, ExperimentSet, PlatformKind, Replay, RunRecord, Signature, Summary, Verdict,
 };
 
-use super::{BAD, OPEN, PLAIN, STRONG, TextReport, TextTable, mark, title, verdict_style};
+use super::{
+    BAD, OPEN, PLAIN, STRONG, TextReport, TextTable, mark, title, verdict_style, write_coverage,
+};
+use crate::coverage::Coverage;
 use crate::explanation::{Explanation, LINE_CHARS, Size};
 use crate::{checks, dump, experiments, headline, phases, replay};
 
@@ -254,6 +257,7 @@ impl<W: Write> TextReport<W> {
         let summary = &record.summary;
         writeln!(self.out)?;
         self.nondeterminism(record.nondeterminism())?;
+        write_coverage(&mut self.out, Coverage::of_run(record).brief())?;
         if record.verdict() == Verdict::Passed {
             self.note_lines(summary, NOTE_LINES_MAX)?;
         }

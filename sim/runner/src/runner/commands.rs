@@ -404,7 +404,7 @@ impl<'a> CommandRunner<'a> {
     fn time_max(&self) -> Duration {
         let is_setup = *self.stage.borrow() == RunStage::Setup;
         match self.runner.scenario.control {
-            Some(Control::Negative { command_timeout }) if !is_setup => command_timeout,
+            Some(Control::Negative { command_timeout, .. }) if !is_setup => command_timeout,
             _ => Duration::MAX,
         }
     }

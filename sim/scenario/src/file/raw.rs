@@ -237,6 +237,7 @@ pub(super) fn read(
         exits: form.exits.0,
         negative_control: form.negative_control.map(|services| services.0),
         control: None,
+        unchecked_requests: Vec::new(),
         commands: form.commands.into_iter().map(Into::into).collect(),
         antithesis: form.antithesis,
         secrets: form.secrets.map(|names| names.0).unwrap_or_default(),

@@ -9,7 +9,7 @@ use squall_yaml::{FileProblems, YamlNode, YamlValue, suggestion};
 
 use crate::file::{ExpectedQuantity, Scenario};
 
-const FAILURES: [Failure; 13] = [
+const FAILURES: [Failure; 14] = [
     Failure::Timeout,
     Failure::NoSuchName,
     Failure::Refused,
@@ -18,6 +18,7 @@ const FAILURES: [Failure; 13] = [
     Failure::GaveUp,
     Failure::Closed,
     Failure::Malformed,
+    Failure::TooLarge,
     Failure::Overload,
     Failure::NoPort,
     Failure::Unexpected,

@@ -12,6 +12,7 @@ use squall_clients::http::{Error as CallError, IdlePool};
 use squall_host::net::Net;
 use squall_host::{Host, Mutex};
 use squall_record::Failure;
+use squall_record::request::RESPONSE_BYTES_MAX;
 use squall_scenario::file::client::{ResponseCheck, StatusRange};
 use squall_scenario::file::{HttpUrl, ScenarioClient};
 
@@ -20,9 +21,6 @@ use crate::client::redirect::{self, REDIRECTS_MAX};
 use crate::client::template::RequestDraft;
 #[cfg(feature = "tls")]
 pub use crate::client::tls::tls_net;
-
-/// Maximum response body size in bytes. A larger response counts as malformed.
-const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// Maximum number of idle connections to one origin.
 const IDLE_MAX: usize = 256;
@@ -120,7 +118,7 @@ impl RequestSender {
         *request.headers_mut() = request_headers(draft, cookies);
         let origin = self.origin(url).map_err(CallError::Connect)?;
         let (net, idle) = &*origin;
-        let response = idle.send((net, &url.host, url.port), &request, BODY_BYTES_MAX).await?;
+        let response = idle.send((net, &url.host, url.port), &request, RESPONSE_BYTES_MAX).await?;
         cookies.store(url, response.headers());
         Ok(response)
     }
@@ -150,7 +148,7 @@ pub async fn send_once(
 ) -> Result<Response<Bytes>, Failure> {
     let net = net_for(net, url).map_err(|_| Failure::Tls)?;
     let pool = IdlePool::new(0, Duration::MAX);
-    let response = pool.send((&net, &url.host, url.port), request, BODY_BYTES_MAX);
+    let response = pool.send((&net, &url.host, url.port), request, RESPONSE_BYTES_MAX);
     let result = tokio::time::timeout(timeout, response).await.map_err(|_| Failure::Timeout)?;
     result.map_err(|error| failure(&error))
 }
@@ -198,7 +196,7 @@ fn failure(error: &CallError) -> Failure {
         CallError::Connect(error) => classify_io_error(error),
         CallError::Unsent(error) | CallError::Unanswered(error) => classify_http_error(error),
         CallError::Truncated { why, .. } => {
-            why.downcast_ref().map_or(Failure::Malformed, classify_http_error)
+            why.downcast_ref().map_or(Failure::TooLarge, classify_http_error)
         }
         CallError::Timeout(_) => Failure::Timeout,
         CallError::Address(_) => Failure::Other,
@@ -220,6 +218,8 @@ fn classify_http_error(error: &hyper::Error) -> Failure {
     }
     if error.is_incomplete_message() || error.is_canceled() || error.is_closed() {
         Failure::Closed
+    } else if error.is_parse_too_large() {
+        Failure::TooLarge
     } else if error.is_parse() {
         Failure::Malformed
     } else {

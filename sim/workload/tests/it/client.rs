@@ -206,6 +206,17 @@ async fn closed_or_malformed_response_is_a_failure() {
 }
 
 #[tokio::test]
+async fn response_above_a_limit_is_too_large() {
+    let body = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat((64 << 20) + 1));
+    let head = format!("HTTP/1.1 200 OK\r\n{}\r\n", "a: b\r\n".repeat(101));
+    for response in [body, head] {
+        let address = serve_bytes(response.leak().as_bytes());
+        let requests = run_client(&format!("get: 'http://{address}/', think_time: 1s")).await;
+        assert_eq!(requests[0].outcome, HttpResult::Failure(Failure::TooLarge));
+    }
+}
+
+#[tokio::test]
 async fn idle_connection_closed_by_server_is_not_a_request_failure() {
     let address = serve_bytes(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
     let requests =

@@ -203,9 +203,15 @@ fn test_suite_with_several_users_failures_updates_and_deletes_yields_its_collect
         "{workload:#?}"
     );
     assert!(!workload.write_clients.contains("bob"), "{}", workload.write_clients);
+    assert_contains(&workload.notes.join("\n"), &["first sends POST /signup, POST /login"]);
+    let unchecked = Vec::from_iter(workload.unchecked.iter().map(ToString::to_string));
     assert_contains(
-        &workload.notes.join("\n"),
-        &["first sends POST /signup, POST /login", "PUT /orders/1"],
+        &unchecked.join("\n"),
+        &[
+            "POST /login is not checked: it is sent only before the checked writes",
+            "PUT /orders/1 is not checked: only writes that create an item are sent",
+            "DELETE /orders/1 is not checked: only writes that create an item are sent",
+        ],
     );
     assert_run("bearer", &workload, true);
 }
@@ -230,6 +236,6 @@ fn writes_that_cannot_be_checked_are_explained() {
     ] {
         let workload = derive(mode, &[curl(line, &[], r#"{"name": "x"}"#)]);
         assert!(workload.writers.is_empty() && workload.anomalies.is_empty(), "{workload:?}");
-        assert_contains(&workload.notes[0], &[note]);
+        assert_contains(&workload.unchecked[0].reason, &[note]);
     }
 }

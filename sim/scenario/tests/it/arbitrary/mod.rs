@@ -78,6 +78,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     exits: Vec::new(),
                     negative_control: seed.map(|_| Vec::new()),
                     control: None,
+                    unchecked_requests: Vec::new(),
                     allow_failure,
                     finding: None,
                     system,

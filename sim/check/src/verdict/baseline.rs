@@ -1,0 +1,61 @@
+//! The disturbances at the end of a baseline, to which `services-recover` compares those of a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use squall_record::{State, micros};
+
+use super::Run;
+use super::disturbance::{self, Disturbance, DisturbanceKind};
+use super::frequency::{self, Class, Frequency};
+
+pub(super) struct Ending<'a> {
+    run: &'a Run<'a>,
+    disturbances: Vec<Disturbance<'a>>,
+    period_us: Range<u64>,
+    /// The start of the last quiet seconds, which have the full load.
+    last_us: u64,
+}
+
+impl<'a> Ending<'a> {
+    /// Returns `None` if the run has no quiet period.
+    pub(super) fn new(run: &'a Run<'a>) -> Option<Self> {
+        let period_us = run.record.quiet_period_us.clone()?;
+        let last_us = period_us.end.saturating_sub(micros(run.rules.recovery?.quiet()));
+        let disturbances = disturbance::all(run, period_us.start, period_us.end);
+        Some(Self { run, disturbances, period_us, last_us })
+    }
+
+    /// Returns the frequencies in the last quiet seconds, or in the second half of the quiet period if they are
+    /// higher. The latter is more likely to have a rare error.
+    pub(super) fn frequencies(&self) -> Vec<(Class, Frequency)> {
+        let Range { start, end } = self.period_us;
+        let mut highest = BTreeMap::new();
+        for from_us in [self.last_us, self.last_us.min(start.midpoint(end))] {
+            for (class, frequency) in frequency::measure(self.run, &self.disturbances, from_us..end)
+            {
+                let entry = highest.entry(class).or_default();
+                *entry = frequency.max(*entry);
+            }
+        }
+        highest.into_iter().collect()
+    }
+
+    /// See [`ControlResult::broken`](super::ControlResult::broken).
+    pub(super) fn broken(&self) -> BTreeSet<String> {
+        let Self { run, last_us, .. } = *self;
+        let last = self.disturbances.iter().filter(|it| it.to_us >= self.period_us.end);
+        let broken = last.filter(|one| match one.kind {
+            DisturbanceKind::Error(..) => {
+                let mut own = run.requests.iter().filter(|it| it.client.as_str() == one.subject);
+                own.rfind(|it| !run.is_error(it)).is_some_and(|it| it.sent_us < last_us)
+            }
+            DisturbanceKind::Unready(pod) if !pod.is_final && one.from_us < last_us => {
+                let mut states = run.record.changes.iter().map(|it| &it.state);
+                states.any(|it| matches!(it, State::Pod(it) if it.name == pod.name && it.ready))
+            }
+            _ => false,
+        });
+        broken.map(|it| it.subject.to_owned()).collect()
+    }
+}

@@ -1,0 +1,74 @@
+//! How often each class of disturbance occurs in a period, and how much of it the baseline exempts.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use squall_record::HttpResult;
+
+use super::Run;
+use super::disturbance::{self, Disturbance, DisturbanceKind};
+
+/// A service or a client and, for a request, the kind of error.
+pub(super) type Class = (String, Option<HttpResult>);
+
+/// A frequency in thousandths. It is a share of a client's requests, or a mean number of unready containers.
+pub(super) type Frequency = u32;
+
+pub(super) const ALWAYS: Frequency = 1_000;
+
+/// Allows for one more error than expected in the quiet seconds at the reduced load.
+const MARGIN: Frequency = 50;
+
+const SECOND_US: u64 = 1_000_000;
+
+/// Returns the highest frequency that is about that of the baseline: twice as high, but at most halfway to
+/// all requests, or to one more container.
+pub(super) fn exempt(baseline: Frequency) -> Frequency {
+    baseline + baseline.min((baseline.next_multiple_of(ALWAYS) - baseline) / 2) + MARGIN
+}
+
+/// Returns the frequency of each class in `all` that depends on the baseline, and occurs in `period_us`.
+///
+/// Each second with requests has the same weight, because the load of a quiet period rises after an error.
+pub(super) fn measure(
+    run: &Run<'_>,
+    all: &[Disturbance<'_>],
+    period_us: Range<u64>,
+) -> BTreeMap<Class, Frequency> {
+    let Range { start: from_us, end: to_us } = period_us;
+    let second = |at_us: u64| at_us.saturating_sub(from_us) / SECOND_US;
+    let [first, end] =
+        [from_us, to_us].map(|at_us| run.requests.partition_point(|it| it.sent_us < at_us));
+    let overlapping = all.iter().filter(|it| it.to_us > from_us && it.from_us < to_us);
+    let overlapping = overlapping.filter(|it| it.depends_on_baseline());
+
+    // An error that lasts into the period counts in its first second.
+    let earlier = overlapping.clone().filter_map(|it| match it.kind {
+        DisturbanceKind::Error(index, _) if index < first => Some(index),
+        _ => None,
+    });
+    let mut counts = BTreeMap::<&str, BTreeMap<u64, usize>>::new();
+    for request in earlier.chain(first..end).map(|index| &run.requests[index]) {
+        if let Some(client) = disturbance::client(run, request) {
+            *counts.entry(client).or_default().entry(second(request.sent_us)).or_default() += 1;
+        }
+    }
+
+    let mut shares = BTreeMap::<Class, f64>::new();
+    for one in overlapping {
+        *shares.entry(one.class()).or_default() += match one.kind {
+            DisturbanceKind::Error(index, _) => {
+                let seconds = &counts[one.subject];
+                1.0 / (seconds[&second(run.requests[index].sent_us)] * seconds.len()) as f64
+            }
+            // A longer baseline would have it all the time.
+            _ if one.is_final() => 1.0,
+            _ => {
+                let duration_us = one.to_us.min(to_us) - one.from_us.max(from_us);
+                duration_us as f64 / (to_us - from_us) as f64
+            }
+        };
+    }
+    let round = |share: f64| (share * f64::from(ALWAYS)).round() as Frequency;
+    shares.into_iter().map(|(class, share)| (class, round(share))).collect()
+}

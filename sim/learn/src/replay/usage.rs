@@ -1,0 +1,109 @@
+//! Compares the examples with the derived workload, to find those that it does not check.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use http::Method;
+use squall_record::UncheckedRequest;
+
+use super::exchange::Exchange;
+use crate::ExampleRequest;
+use crate::collection::{NOT_A_CREATION, VerifiedCollection};
+use crate::probe::ProbeResponse;
+use crate::step::RequestStep;
+use crate::url::path_only;
+
+pub(super) const UNLIKELY: &str =
+    "a request with a password or without data is sent only if no other example writes";
+
+const PREPARES: &str = "it is sent only before the checked writes, and its own effect is not read";
+
+/// What became of the first example of a route.
+pub(super) enum Attempt {
+    Verified,
+    Failed(String),
+    Skipped(String),
+}
+
+#[derive(Default)]
+pub(super) struct ExampleUsage {
+    /// See [`crate::DerivedWorkload::unchecked`].
+    pub(super) unchecked: Vec<UncheckedRequest>,
+    /// See [`crate::DerivedWorkload::read_paths`].
+    pub(super) read_paths: Vec<String>,
+}
+
+impl ExampleUsage {
+    /// The keys of `attempts` are routes.
+    pub(super) fn new(
+        examples: &[ExampleRequest],
+        variables: &BTreeMap<String, String>,
+        attempts: &BTreeMap<String, Attempt>,
+        collections: &[VerifiedCollection],
+    ) -> Self {
+        let route =
+            |step: &RequestStep| Exchange::new(step.clone(), ProbeResponse::default()).route;
+        let reads = Vec::from_iter(collections.iter().map(|it| route(&it.read_back.step)));
+        let logins = collections.iter().flat_map(|it| it.login.iter().chain(&it.write.preceding));
+        let logins = Vec::from_iter(logins.map(route));
+
+        let mut usage = Self::default();
+        let mut seen = BTreeSet::new();
+        for example in examples {
+            let name = format!("{} {}", example.method, path_only(&example.path));
+            let parsed = Exchange::parse(example, variables).map(|it| it.route);
+            let is_among = |all: &[String]| {
+                parsed.as_ref().is_some_and(|route| all.iter().any(|it| matches(it, route)))
+            };
+            if example.method.is_safe() {
+                usage
+                    .read_paths
+                    .extend((is_among(&reads) || is_among(&logins)).then(|| example.path.clone()));
+                continue;
+            }
+
+            // A recording repeats a route many times.
+            let is_first = seen.insert(parsed.clone().unwrap_or_else(|| name.clone()));
+            if !is_first && example.response.is_some() {
+                continue;
+            }
+            let reason = match parsed.as_ref().map(|route| attempts.get(route)) {
+                None => match &example.response {
+                    Some(it) if it.status > 304 => {
+                        format!("it was recorded with status {}", it.status)
+                    }
+                    _ => NOT_A_CREATION.to_owned(),
+                },
+                Some(Some(Attempt::Verified)) if !is_first => {
+                    "only the first example with this method and path is checked".to_owned()
+                }
+                Some(Some(Attempt::Verified)) if has_file(example) => {
+                    "it is sent without its file".to_owned()
+                }
+                Some(Some(Attempt::Verified)) => continue,
+                _ if is_among(&reads) => continue,
+                Some(Some(Attempt::Failed(reason))) => reason.clone(),
+                _ if is_among(&logins) => PREPARES.to_owned(),
+                Some(Some(Attempt::Skipped(reason))) => reason.clone(),
+                Some(None) if example.method == Method::POST => UNLIKELY.to_owned(),
+                Some(None) => NOT_A_CREATION.to_owned(),
+            };
+            let one = UncheckedRequest::new(name, reason);
+            if !usage.unchecked.contains(&one) {
+                usage.unchecked.push(one);
+            }
+        }
+        usage
+    }
+}
+
+/// Returns true if a client's route is that of an example. The client may have a marker in its path.
+fn matches(client: &str, example: &str) -> bool {
+    let is_same = |(own, other): (&str, &str)| own == other || own == "*" || own.contains("${");
+    client.split('/').count() == example.split('/').count()
+        && client.split('/').zip(example.split('/')).all(is_same)
+}
+
+fn has_file(example: &ExampleRequest) -> bool {
+    let is_multipart = example.headers.iter().any(|(_, value)| value.starts_with("multipart/"));
+    is_multipart && example.body.contains("filename=")
+}
