@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::names::is_secret_name;
 use super::*;
+use crate::file::client::BodyTemplate;
 use crate::file::write::write;
 
 fn from_variables(variables: &[(&str, &str)]) -> Secrets {
@@ -431,7 +432,8 @@ fn credentials_of_a_request_become_variables() {
     let (numeric, _directory) = plan(&client("URL', json: {pin: 4711}"), "");
     let mut scenario = crate::Scenario::clone(&numeric.scenario);
     numeric.conceal_requests(&mut scenario, "");
-    assert!(write(&scenario, "").contains(r#"{"pin":${PIN}}"#));
+    let body = &scenario.clients[0].requests().next().unwrap().body;
+    assert_eq!(*body, BodyTemplate::Text(r#"{"pin":${PIN}}"#.to_owned()));
 }
 
 #[test]
