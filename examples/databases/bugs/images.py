@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds substitutes for the benchmark's images, for machines that cannot reach a registry.
 
-    export SQUALL_IMAGES=/tmp/bug-images/store SQUALL_PULL=never
+    export SQUALL_IMAGES=/tmp/bug-images/store SQUALL_PULL=never SQUALL_ENGINES=
     examples/databases/bugs/images.py             every image
     examples/databases/bugs/images.py nats etcd   the images whose names contain one of these words
 

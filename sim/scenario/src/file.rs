@@ -186,6 +186,7 @@ pub const FIRST_KEY: &str = "scenario";
 /// Returns true if `text` is a scenario, which may be invalid: its first key is `scenario`, or its
 /// `system` names manifests.
 pub fn is_scenario(text: &str) -> bool {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let names_manifests = |root: YamlNode| {
         let paths = root.get("system").and_then(|it| it.get("compose").or(it.get("kubernetes")));
         paths.is_some_and(|paths| !matches!(paths.value, YamlValue::Map(_)))

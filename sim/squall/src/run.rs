@@ -85,14 +85,15 @@ impl Test {
     /// such seed, with a reduced set of faults that still causes it.
     #[track_caller]
     pub fn run(&self) {
-        let Err(failure) = self.run_seeds(&mut Cases::default()) else { return };
+        let cases = &mut Cases::default();
+        let Err(failure) = self.run_seeds(cases) else { return };
         if let Failure::Seed(failed) = &failure
             && failed.is_simulated()
             && failed.call.is_none()
         {
             failed.print_summary();
         }
-        panic!("{}", self.explain(failure, true, true));
+        panic!("{}", self.explain(failure, cases, true, true));
     }
 
     /// Like [`Test::run`], but returns the failure and keeps all faults. Returns the record of the last
@@ -106,7 +107,8 @@ impl Test {
     /// - [`Failure::NoSupportedFault`] if a real platform supports none of the generated faults.
     /// - [`Failure::Seed`] with the details of the lowest failing seed.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        self.run_seeds(&mut Cases::default()).map_err(|failure| self.explain(failure, false, false))
+        let cases = &mut Cases::default();
+        self.run_seeds(cases).map_err(|failure| self.explain(failure, cases, false, false))
     }
 
     pub(crate) fn run_seeds(&self, cases: &mut Cases) -> Result<RunRecord, Failure> {
@@ -157,9 +159,15 @@ impl Test {
     }
 
     /// Traces the lost and duplicated values of a failed run, and saves its files.
-    pub(crate) fn explain(&self, failure: Failure, shrinks: bool, saves_finding: bool) -> Failure {
+    pub(crate) fn explain(
+        &self,
+        failure: Failure,
+        cases: &mut Cases,
+        shrinks: bool,
+        saves_finding: bool,
+    ) -> Failure {
         let Failure::Seed(mut failed) = failure else { return failure };
-        let Ok(programs) = self.registry(&mut Cases::default()) else {
+        let Ok(programs) = self.registry(cases) else {
             return Failure::Seed(failed);
         };
         let is_simulated = failed.is_simulated();

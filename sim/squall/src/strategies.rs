@@ -136,5 +136,5 @@ fn check_all<S: Strategy>(
         failed.replay = crate::failure::replay(None, None);
     }
     let shrinks = !is_fatal(&failure);
-    Err(test.explain(failure, shrinks, saves_finding))
+    Err(test.explain(failure, &mut cases.borrow_mut(), shrinks, saves_finding))
 }

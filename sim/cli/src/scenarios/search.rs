@@ -60,7 +60,7 @@ impl Search {
     pub(super) fn scenarios(mut self) -> Result<Vec<(PathBuf, String)>, Diagnostics> {
         Diagnostics::check(self.errors)?;
         self.files.retain(|(_, text)| {
-            file::is_scenario(text.trim_prefix("\u{feff}"))
+            file::is_scenario(text)
                 || (has_scenario_key(text) && squall_yaml::parse("", text).is_err())
         });
         Ok(self.files)
@@ -69,20 +69,19 @@ impl Search {
     /// Returns the sorted paths of the entries that are not hidden.
     fn list(&mut self, directory: &Path) -> BTreeSet<PathBuf> {
         let paths = fs::read_dir(directory).and_then(|entries| {
+            let is_hidden =
+                |entry: &fs::DirEntry| entry.file_name().as_encoded_bytes().starts_with(b".");
+            let entries = entries.filter(|entry| !entry.as_ref().is_ok_and(is_hidden));
             // This fails in a directory that can be listed but not entered.
             entries.map(|entry| entry.and_then(|it| it.metadata().map(|_| it.path()))).collect()
         });
-        let mut paths: BTreeSet<PathBuf> = paths.unwrap_or_else(|error| {
+        paths.unwrap_or_else(|error| {
             self.reject(
                 directory,
                 format!("cannot list this directory, which may have scenarios: {error}"),
             );
             BTreeSet::new()
-        });
-        paths.retain(|path| {
-            path.file_name().is_some_and(|it| !it.as_encoded_bytes().starts_with(b"."))
-        });
-        paths
+        })
     }
 
     fn read(&mut self, path: PathBuf, boundary: &ProjectBoundary) {

@@ -67,7 +67,7 @@ const OPTIONS: [(&str, &str); 18] = [
         "use `--on kubernetes --context NAME`; kubectl reads KUBECONFIG",
     ),
     ("-d --detach --wait", "a run is always in the foreground, and stops the system when it ends"),
-    ("--build", "images are built when needed, unless `--no-build` is set"),
+    ("--build", "images are built on every run, unless `--no-build` is set"),
     ("--scale --replicas", "set `system: {scale: {SERVICE: 3}}` in the scenario"),
     ("--docker --kubernetes --k8s --platform", "use `--on docker` or `--on kubernetes`"),
     ("--debug --log-level --follow", "use `squall run FILE --verbose --logs`"),

@@ -76,7 +76,13 @@ impl ComposeFile {
                 let path = scratch.join("Dockerfile");
                 fs::write(&path, text)?;
                 let rules = original.with_added_extension("dockerignore");
-                if rules.is_file() {
+                // Planning has not checked this file against the project's boundary.
+                if rules.is_symlink() {
+                    return Err(io::Error::other(format!(
+                        "{} must not be a symlink",
+                        rules.display()
+                    )));
+                } else if rules.is_file() {
                     fs::copy(rules, path.with_added_extension("dockerignore"))?;
                 }
                 ("dockerfile", path.display().to_string())

@@ -9,15 +9,18 @@ use std::path::PathBuf;
 
 use itertools::Itertools;
 use serde_json::Value;
-use squall_container::BaseDirectory;
 use squall_container::dockerfile::{ImageReference, image_references};
 use squall_container::images::{BuildSecret, BuildStep, ComposeBuild, WantedImage};
+use squall_container::{BaseDirectory, expand_home};
 use squall_host::Diagnostics;
 
 use crate::project::{ComposeProject, ComposeService, ServiceBuild, is_relative_context};
 
 /// Maximum length of a chain of images that are built on each other.
 const DEPTH_MAX: usize = 32;
+
+/// The prefix of an additional context that is an image.
+const IMAGE_CONTEXT: &str = "docker-image://";
 
 /// Returns the image that a service is deployed with.
 pub(super) fn wanted_image(project: &ComposeProject, service: &ComposeService) -> WantedImage {
@@ -81,21 +84,26 @@ impl<'a> BuildPlanner<'a> {
         let local = |path: &str| {
             if is_relative_context(path) {
                 absolute(project, path).display().to_string()
+            } else if let Some(path) = expand_home(path) {
+                // Compose must get the path that was checked.
+                path.display().to_string()
             } else {
                 path.to_owned()
             }
         };
 
         let mut base_tags = Vec::new();
-        for context in build.additional_contexts.values() {
-            let name = context.strip_prefix("service:");
-            let base = project.builds().find(|other| Some(&*other.service) == name);
-            base_tags.extend(base.and_then(|base| self.add(base, depth + 1)));
-        }
         let mut keys = build.keys.clone();
-        if !build.additional_contexts.is_empty() {
-            let contexts = build.additional_contexts.iter().map(|(name, path)| (name, local(path)));
-            keys.insert("additional_contexts".to_owned(), Value::from_iter(contexts));
+        for (name, context) in &build.additional_contexts {
+            let service = context.strip_prefix("service:");
+            let base = project.builds().find(|other| Some(&*other.service) == service);
+            base_tags.extend(base.and_then(|base| self.add(base, depth + 1)));
+
+            let image = context.strip_prefix(IMAGE_CONTEXT).and_then(|it| builder_of(project, it));
+            let built = image.and_then(|base| self.add(base, depth + 1));
+            let context =
+                built.map_or_else(|| local(context), |tag| format!("{IMAGE_CONTEXT}{tag}"));
+            keys.entry("additional_contexts").or_insert(Value::Null)[name] = context.into();
         }
 
         let secrets = build.secrets.iter().map(|(name, secret)| match secret {
@@ -126,7 +134,11 @@ impl<'a> BuildPlanner<'a> {
     fn with_built_bases(&mut self, build: &ServiceBuild, depth: usize) -> Option<String> {
         let project = self.project;
         let context = BaseDirectory::from_file(&project.file).inner(&build.settings.context);
-        let file = || project.source.read_text(&context.resolve(&build.settings.dockerfile)).ok();
+        let file = || {
+            let bytes =
+                project.source.read_bytes(&context.resolve(&build.settings.dockerfile)).ok()?;
+            Some(String::from_utf8_lossy(&bytes).trim_prefix("\u{feff}").to_owned())
+        };
         let original = build.inline_dockerfile.clone().or_else(file)?;
 
         let mut text = original.clone();
@@ -144,15 +156,19 @@ impl<'a> BuildPlanner<'a> {
     }
 }
 
-/// Returns the first build of an active profile that produces `reference`.
+/// Returns the first build that produces `reference`, preferably of an active profile.
 fn builder_of<'a>(project: &'a ComposeProject, reference: &str) -> Option<&'a ServiceBuild> {
     fn short(name: &str) -> &str {
         name.trim_prefix("docker.io/").trim_prefix("library/").trim_suffix(":latest")
     }
-    project.builds().filter(|build| build.is_active).find(|build| match &build.image {
+    let builders = project.builds().filter(|build| match &build.image {
         Some(image) => short(image) == short(reference),
-        None => short(reference) == format!("{}-{}", project.name, build.service),
-    })
+        // Compose v1 joins the parts of a default name with `_`.
+        None => ["-", "_"]
+            .iter()
+            .any(|it| short(reference) == format!("{}{it}{}", project.name, build.service)),
+    });
+    builders.min_by_key(|build| !build.is_active)
 }
 
 fn has_same_section(one: &ServiceBuild, other: &ServiceBuild) -> bool {
@@ -164,7 +180,7 @@ fn has_same_section(one: &ServiceBuild, other: &ServiceBuild) -> bool {
 }
 
 /// Returns a tag that differs between checkouts and variants, so that concurrent runs do not get each
-/// other's images. It is the same after an edit, so that the engine keeps its cache.
+/// other's images. It is the same after an edit of the sources, so that the engine keeps its cache.
 fn tag(project: &str, step: &BuildStep, base_tags: &[String]) -> String {
     // The tag has no effect on a run, so the hash need not be stable between releases.
     let mut hasher = DefaultHasher::new();

@@ -65,9 +65,17 @@ pub fn digest(plan: &ScenarioPlan) -> Option<u128> {
 
 /// Hashes the identities of each tree's entries.
 fn hash_trees(mut pending: Vec<PathBuf>, hasher: &mut Xxh3) -> Option<()> {
+    let executable = std::env::current_exe().ok()?;
     for _ in 0..ENTRIES_MAX {
         let Some(path) = pending.pop() else { return Some(()) };
         let Ok(metadata) = path.symlink_metadata() else { continue };
+        // A Rust test writes to the target directory of its package. The fingerprint has its programs.
+        if metadata.is_dir()
+            && path.join("CACHEDIR.TAG").exists()
+            && path.canonicalize().is_ok_and(|it| executable.starts_with(it))
+        {
+            continue;
+        }
         path.hash(hasher);
         hash_identity(&metadata, hasher);
         if metadata.is_dir() {
