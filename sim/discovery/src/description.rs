@@ -10,7 +10,7 @@ const LINE_CHARS_MAX: usize = 1_000;
 /// Maximum number of requests of each kind in the first line.
 const NAMED_MAX: usize = 2;
 
-/// Maximum number of unchecked requests in the details.
+/// Maximum number of unchecked requests in one line.
 const UNCHECKED_MAX: usize = 10;
 
 /// Returns a paragraph with the requests and what limits the result, and one with the details.
@@ -26,8 +26,11 @@ pub(crate) fn describe(found: &Discovery) -> String {
     });
     let details = details.chain(found.workload.notes.iter().map(|note| sentence(note, &[])));
     // A file that `squall init` writes has no other record of them.
-    let unchecked = found.workload.unchecked.iter().take(UNCHECKED_MAX);
-    let details = details.chain(unchecked.map(|it| format!("{it}.")));
+    let unchecked = found.workload.unchecked.chunk_by(|one, other| one.reason == other.reason);
+    let details = details.chain(unchecked.map(|group| {
+        let requests = list_names(group.iter().map(|it| &*it.request), UNCHECKED_MAX);
+        format!("Not checked: {requests}: {}.", group[0].reason)
+    }));
     let lines = summary.into_iter().chain([String::new()]).chain(details);
     Vec::from_iter(lines.map(|line| one_line(&line, LINE_CHARS_MAX)))
         .join("\n")

@@ -59,7 +59,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_learn::DerivedWorkload;
-use squall_scenario::ScenarioPlan;
+use squall_scenario::{ScenarioPlan, Secrets};
 
 pub use examples::{ExampleDocument, Examples};
 pub use run::{DiscoveryOutcome, discover};
@@ -118,6 +118,12 @@ struct SelectedRequest {
 }
 
 impl Discovery {
+    /// Masks the texts that quote requests and responses.
+    pub fn mask(&mut self, secrets: &Secrets) {
+        secrets.mask(&mut self.evidence);
+        secrets.mask(&mut self.workload.unchecked);
+    }
+
     /// Returns a result that requests the first entry point, for a system without a successful
     /// discovery run.
     pub fn unverified(plan: &ScenarioPlan) -> Self {

@@ -26,7 +26,8 @@ impl Discovery {
             String::from_iter(entries)
         )];
         control.requests.clear();
-        control.summary.scope = Scope::default();
+        control.summary.scope =
+            Scope { unchecked: self.workload.unchecked.clone(), ..Scope::default() };
         control.summary.faults_had_no_effect = false;
 
         into_inconclusive(

@@ -123,7 +123,7 @@ pub fn discover(
         let paths = results.paths.clone();
         let mut discovery = select::select(plan, &entries, results, &state.traffic, evidence);
         unsent::add_reads(&mut discovery, plan, &examples, (&entries, &paths));
-        plan.secrets.mask(&mut discovery.workload.unchecked);
+        discovery.mask(&plan.secrets);
         discovery.system_startup = up_after;
         discovery.write_calls = write_calls::find(plan, &calls.lock(), &state.activities.lock());
         let confirmed =

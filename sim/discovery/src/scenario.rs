@@ -95,8 +95,9 @@ impl Discovery {
         (found.workload.read_clients, found.workload.notes) =
             (workload.read_clients, workload.notes);
         let reason = "on a real platform, writes are sent only with `--allow-writes`";
-        let writes =
-            workload.collections.into_iter().map(|(it, _)| UncheckedRequest::new(it, reason));
+        let writes = workload.collections.into_iter().map(|(write, read)| {
+            UncheckedRequest::new(format!("{write} with its read {read}"), reason)
+        });
         found.workload.unchecked = writes.chain(workload.unchecked).collect();
         found
     }

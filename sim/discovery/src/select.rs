@@ -93,7 +93,7 @@ pub(crate) fn select(
         third_parties: third_parties(plan, record),
         latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
         notes: Vec::new(),
-        evidence: of_write.chain(of_read.flatten()).map(|it| plan.secrets.masked(&it)).collect(),
+        evidence: of_write.chain(of_read.flatten()).collect(),
         unsupported: record
             .summary
             .unsupported

@@ -13,7 +13,7 @@ use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_fault::{CURRENT_VERSION, Deployment};
 use squall_kubernetes::plan::WorkloadPlan;
 use squall_record::untrusted::list_names;
-use squall_record::{Failure, HttpResult, RequestRecord, RunRecord, Verdict};
+use squall_record::{Failure, HttpResult, RequestRecord, RunRecord, UncheckedRequest, Verdict};
 use squall_scenario::file::{
     EVENT_CONTAINER, Failpoint, FailpointEvent, KubectlVerb, LoadChange, PhaseLength,
     ProcessAction, ScenarioClient, ScenarioPhase, ScenarioStep, StepAction, SyscallPattern,
@@ -392,6 +392,9 @@ fn remove_failed_clients(
     });
 
     let names = BTreeSet::from_iter(new.failed_clients.values().cloned());
+    let unchecked =
+        names.iter().map(|it| UncheckedRequest::new(it, "it fails with the new version"));
+    scenario.unchecked_requests.extend(unchecked);
     let effect = if failed.is_empty() { "" } else { " Those writes are not checked." };
     Some(format!(
         "Not sent, because it fails with the new version: {}.{effect}",

@@ -75,7 +75,7 @@ pub struct DerivedWorkload {
     /// The paths of the GET examples that the clients send.
     #[serde(skip)]
     pub read_paths: Vec<String>,
-    /// The writes that `invariants` do not check.
+    /// The requests that the clients do not send, or whose effect `invariants` do not check.
     pub unchecked: Vec<squall_record::UncheckedRequest>,
     /// What was derived.
     pub notes: Vec<String>,

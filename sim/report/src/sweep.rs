@@ -25,6 +25,7 @@ use squall_record::sweep::{
 };
 use squall_record::{Invocation, Replay};
 
+use crate::coverage::Coverage;
 use crate::replay::checked;
 pub use calls::write_calls;
 pub use text::write_outcome;
@@ -63,6 +64,9 @@ impl SweepReport<'_> {
     /// seed.
     pub fn json_line(self) -> String {
         let mut value = json!(self.summary);
+        if let Some(verified) = Coverage::of_sweep(self.summary).verified() {
+            value["verified"] = verified.into();
+        }
         for (index, failure) in self.summary.failures.iter().enumerate() {
             value["failures"][index]["replay"] = self.failure_command(failure).into();
             if let Some(signature) = &failure.signature {

@@ -226,7 +226,7 @@ pub fn log(log: &Log) -> String {
         text += &format!("{} {} | {}\n", column(line.at_us), line.host, printable(&line.text));
     }
     if log.dropped > 0 {
-        text += &format!("{} more lines were dropped\n", log.dropped);
+        text += &format!("{} other lines were dropped\n", log.dropped);
     }
     text
 }

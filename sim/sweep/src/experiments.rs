@@ -118,6 +118,7 @@ pub fn run(
         add_new(&mut set.verdict_notes, summary.verdict_notes());
         add_new(&mut set.nondeterminism, summary.nondeterminism.clone());
     }
+    set.scope.verified.take_if(|_| verdict != Verdict::Passed);
     ExperimentResults { set, findings, series, errors, stop }
 }
 

@@ -139,7 +139,7 @@ fn run(plan: &ScenarioPlan, project: &Project) -> Result<Outcome, OpenError> {
             (Some(secrets), DiscoveryOutcome::NoWorkingRequest(record)) => {
                 secrets.mask(&mut **record)
             }
-            (Some(secrets), DiscoveryOutcome::Found(found)) => secrets.mask(&mut found.evidence),
+            (Some(secrets), DiscoveryOutcome::Found(found)) => found.mask(secrets),
             (None, _) => {}
         }
         Ok(outcome)

@@ -8,6 +8,7 @@ use squall_record::{State, micros};
 use super::Run;
 use super::disturbance::{self, Disturbance, DisturbanceKind};
 use super::frequency::{self, Class, Frequency};
+use super::run::ONGOING;
 
 pub(super) struct Ending<'a> {
     run: &'a Run<'a>,
@@ -44,13 +45,19 @@ impl<'a> Ending<'a> {
     /// See [`ControlResult::broken`](super::ControlResult::broken).
     pub(super) fn broken(&self) -> BTreeSet<String> {
         let Self { run, last_us, .. } = *self;
-        let last = self.disturbances.iter().filter(|it| it.to_us >= self.period_us.end);
+        let last = self.disturbances.iter().filter(|it| it.to_us > last_us);
+        let mut successes_us = BTreeMap::new();
+        for request in run.requests.iter().filter(|it| !run.is_error(it)) {
+            successes_us.extend(disturbance::client(run, request).map(|it| (it, request.sent_us)));
+        }
+
         let broken = last.filter(|one| match one.kind {
             DisturbanceKind::Error(..) => {
-                let mut own = run.requests.iter().filter(|it| it.client.as_str() == one.subject);
-                own.rfind(|it| !run.is_error(it)).is_some_and(|it| it.sent_us < last_us)
+                successes_us.get(one.subject).is_some_and(|it| *it < last_us)
             }
-            DisturbanceKind::Unready(pod) if !pod.is_final && one.from_us < last_us => {
+            DisturbanceKind::Unready(pod)
+                if !pod.is_final && one.from_us < last_us && one.to_us == ONGOING =>
+            {
                 let mut states = run.record.changes.iter().map(|it| &it.state);
                 states.any(|it| matches!(it, State::Pod(it) if it.name == pod.name && it.ready))
             }

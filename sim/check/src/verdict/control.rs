@@ -13,6 +13,9 @@ use super::{CheckResult, CheckRow, Rules, Run, crashes, is_decided_here, truncat
 /// The shortest time limit of a command in the negative control.
 const COMMAND_TIMEOUT_MIN: Duration = Duration::from_secs(8);
 
+/// The longest delay of the negative control. The load of a client may begin long after the startup.
+const DELAY_MAX: Duration = Duration::from_secs(128);
+
 /// A run of the scenario without faults, to which the verdict compares a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Control {
@@ -110,7 +113,7 @@ pub(super) fn checks_can_fail(run: &Run<'_>) -> CheckResult {
     match &run.controls.negative {
         _ if services.is_empty() => CheckResult::Skipped,
         None => CheckResult::Needs(Control::Negative {
-            delay: doubled(startup_us(run)),
+            delay: doubled(startup_us(run)).min(DELAY_MAX),
             command_timeout: doubled(duration_us(run.record)).max(COMMAND_TIMEOUT_MIN),
         }),
         Some(control) if control.passes && !passed.any(|it| control.unmet.contains(&it.name)) => {

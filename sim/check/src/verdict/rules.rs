@@ -55,10 +55,13 @@ impl Rules {
         !request.is_ok() && !matches!(request.outcome, HttpResult::Status(it) if is_ignored(it))
     }
 
-    /// Limits the quiet seconds.
+    /// Limits the quiet seconds to [`Recovery::SHORT_QUIET`].
     #[must_use]
-    pub fn with_quiet_at_most(self, time: Duration) -> Self {
-        let shorten = |it: Recovery| Recovery { quiet: Some(Time(it.quiet().min(time))), ..it };
+    pub fn with_short_quiet(self) -> Self {
+        let shorten = |it: Recovery| Recovery {
+            quiet: Some(Time(it.quiet().min(Recovery::SHORT_QUIET))),
+            ..it
+        };
         Self { recovery: self.recovery.map(shorten), ..self }
     }
 }

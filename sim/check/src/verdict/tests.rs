@@ -201,6 +201,9 @@ fn main_process_that_reports_operations_is_a_client() {
     let run = reports("api", Some(1));
     assert_eq!(run.against(&baseline()), "failed services-recover");
     assert_eq!(run.against(&run), "passed");
+    let mut breaking = run.clone();
+    breaking.record.requests[0].outcome = HttpResult::Reported(Outcome::Ok);
+    assert_eq!(run.against(&breaking), "inconclusive services-recover");
     assert_eq!(reports("api", None).verdict(), "passed");
     assert_eq!(reports("api#1", Some(1)).verdict(), "passed");
 }

@@ -15,7 +15,7 @@ use crate::url::path_only;
 pub(super) const UNLIKELY: &str =
     "a request with a password or without data is sent only if no other example writes";
 
-const PREPARES: &str = "it is sent only before the checked writes, and its own effect is not read";
+const PREPARES: &str = "it only prepares other writes, and its own effect is not read";
 
 /// What became of the first example of a route.
 pub(super) enum Attempt {
@@ -46,13 +46,22 @@ impl ExampleUsage {
         let logins = collections.iter().flat_map(|it| it.login.iter().chain(&it.write.preceding));
         let logins = Vec::from_iter(logins.map(route));
 
+        let name = |it: &ExampleRequest| format!("{} {}", it.method, path_only(&it.path));
+        let writes = examples.iter().filter(|it| !it.method.is_safe());
+        let usable = writes.clone().filter(|it| Exchange::parse(it, variables).is_some());
+        let usable = BTreeSet::from_iter(usable.map(name));
+        let is_written =
+            |word: &str| writes.clone().any(|it| it.path.contains(word) || it.body.contains(word));
+
         let mut usage = Self::default();
         let mut seen = BTreeSet::new();
         for example in examples {
-            let name = format!("{} {}", example.method, path_only(&example.path));
+            let name = name(example);
             let parsed = Exchange::parse(example, variables).map(|it| it.route);
             let is_among = |all: &[String]| {
-                parsed.as_ref().is_some_and(|route| all.iter().any(|it| matches(it, route)))
+                parsed
+                    .as_ref()
+                    .is_some_and(|route| all.iter().any(|it| matches(it, route, &is_written)))
             };
             if example.method.is_safe() {
                 usage
@@ -61,9 +70,11 @@ impl ExampleUsage {
                 continue;
             }
 
-            // A recording repeats a route many times.
-            let is_first = seen.insert(parsed.clone().unwrap_or_else(|| name.clone()));
-            if !is_first && example.response.is_some() {
+            // A recording repeats a route many times, and some of those requests fail.
+            let is_first = seen.insert((parsed.clone(), parsed.is_none().then(|| name.clone())));
+            if example.response.is_some()
+                && (!is_first || (parsed.is_none() && usable.contains(&name)))
+            {
                 continue;
             }
             let reason = match parsed.as_ref().map(|route| attempts.get(route)) {
@@ -96,9 +107,12 @@ impl ExampleUsage {
     }
 }
 
-/// Returns true if a client's route is that of an example. The client may have a marker in its path.
-fn matches(client: &str, example: &str) -> bool {
-    let is_same = |(own, other): (&str, &str)| own == other || own == "*" || own.contains("${");
+/// Returns true if a client's route is that of an example. The client has a variable in place of a key, which
+/// `is_written` recognizes.
+fn matches(client: &str, example: &str, is_written: &dyn Fn(&str) -> bool) -> bool {
+    let is_same = |(own, other): (&str, &str)| {
+        own == other || ((own == "*" || own.contains("${")) && is_written(other))
+    };
     client.split('/').count() == example.split('/').count()
         && client.split('/').zip(example.split('/')).all(is_same)
 }

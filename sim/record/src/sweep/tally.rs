@@ -185,6 +185,9 @@ impl SweepTally {
         properties.sort_by_key(PropertyTally::severity);
         let mut failures = Vec::from_iter(self.failures.values().flat_map(|all| distinct(all)));
         failures.sort_by_key(|failure| (failure.verdict, failure.is_during_fault()));
+        let mut scope = Scope::narrowest(self.scopes.values());
+        // What the other runs have verified may be what one has violated.
+        scope.verified.take_if(|_| self.counts.not_passed() > 0);
         SweepSummary {
             shard,
             seeds: String::new(),
@@ -194,7 +197,7 @@ impl SweepTally {
             has_no_scheduled_faults: false,
             counts: self.counts,
             containers: self.containers.clone(),
-            scope: Scope::narrowest(self.scopes.values()),
+            scope,
             scenarios: self.scenarios.clone(),
             failures,
             findings: Vec::new(),

@@ -224,7 +224,7 @@ pub(super) fn last_line(
     let runs = summary.counts.runs;
     let planned = summary.planned;
     writeln!(out)?;
-    crate::text::write_coverage(out, Coverage::of_sweep(summary).brief())?;
+    crate::text::write_coverage(out, Coverage::of_sweep(summary).lines())?;
     write!(out, "{style}{word}{style:#}: {}", run_count(runs))?;
 
     if runs < planned {

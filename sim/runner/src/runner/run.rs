@@ -103,8 +103,6 @@ pub(super) struct ScenarioRun<'a> {
     experiments: Vec<Experiment>,
     /// When the faults were healed, during an ending. It remains set if an experiment ends the run.
     healed_us: Option<u64>,
-    /// When the faults of the last experiment that passed were healed.
-    last_healed_us: Option<u64>,
     quiet_period_us: Option<Range<u64>>,
     run_errors: Vec<Invariant>,
 }
@@ -142,7 +140,6 @@ impl<'a> ScenarioRun<'a> {
             branch: branch::BranchState::new(runner),
             experiments: Vec::new(),
             healed_us: None,
-            last_healed_us: None,
             quiet_period_us: None,
             run_errors: Vec::new(),
         }

@@ -208,9 +208,9 @@ fn test_suite_with_several_users_failures_updates_and_deletes_yields_its_collect
     assert_contains(
         &unchecked.join("\n"),
         &[
-            "POST /login is not checked: it is sent only before the checked writes",
-            "PUT /orders/1 is not checked: only writes that create an item are sent",
-            "DELETE /orders/1 is not checked: only writes that create an item are sent",
+            "POST /login is not checked: it only prepares other writes",
+            "PUT /orders/1 is not checked: taken for an update or a delete, and so not sent",
+            "DELETE /orders/1 is not checked: taken for an update or a delete, and so not sent",
         ],
     );
     assert_run("bearer", &workload, true);

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use squall_check::impact;
-use squall_check::verdict::{self, Check, Recovery, Rules};
+use squall_check::verdict::{self, Check, Rules};
 use squall_record::{Experiment, RunRecord, Verdict, micros};
 use squall_scenario::file::{Fault, PropertySchedule, Scenario, ScenarioPhase};
 use squall_scenario::timeline::TimelinePart;
 use tokio::time::{sleep, sleep_until};
 
 use super::ending::Ending;
+use super::quiet_period::Load;
 use super::{ScenarioRun, late_effects};
 use crate::runner::notes;
 
@@ -28,10 +29,11 @@ impl ScenarioRun<'_> {
         let runner = self.runner;
         let so_far =
             RunRecord { contacts: runner.platform.contacts(), ..runner.journal.timeline() };
-        if let Some(healed_us) = self.last_healed_us
-            && late_effects::could_hide(phase, &so_far, runner.platform.now())
-        {
-            let rules = runner.rules().with_quiet_at_most(Recovery::QUIET_MIN);
+        let time = late_effects::wait_time(phase, &so_far, runner.platform.now());
+        let rules = runner.rules().with_short_quiet();
+        if !time.is_zero() && rules.recovery.is_some() {
+            self.run_load(Load::Reduced, time).await;
+            let healed_us = micros(runner.platform.now());
             if !self.wait_until_quiet(&rules, healed_us).await || self.has_failed(&rules) {
                 self.healed_us = Some(healed_us);
                 self.report_not_run(phase, "the system did not remain quiet");
@@ -67,9 +69,7 @@ impl ScenarioRun<'_> {
         let mut schedules = runner.scenario.properties.iter().map(|it| it.schedule());
         let may_be_short = !schedules.any(|it| it == Some(PropertySchedule::Once));
         let has_ended = (may_be_short
-            && self
-                .end(Ending::Experiment, &rules.clone().with_quiet_at_most(Recovery::SHORT_QUIET))
-                .await)
+            && self.end(Ending::Experiment, &rules.clone().with_short_quiet()).await)
             || self.end(Ending::Experiment, &rules).await;
         let has_passed = has_ended && !self.has_failed(&rules);
 
@@ -87,7 +87,7 @@ impl ScenarioRun<'_> {
             )
         };
         if has_passed {
-            self.last_healed_us = self.healed_us.take();
+            self.healed_us = None;
             runner.progress.experiment_passed(&experiment);
         } else if let Some(next) = phases.get(part.phases.end) {
             self.report_not_run(next, &format!("`{}` ended the run", experiment.name));

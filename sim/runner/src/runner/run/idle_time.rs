@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use squall_check::verdict::{Recovery, Rules, is_quiet};
+use squall_check::verdict::{Rules, is_quiet};
 use squall_record::{Event, ProcessAction, micros};
 use squall_scenario::file::SystemManifests;
 use tokio::time::{Instant, sleep};
@@ -53,10 +53,7 @@ impl ScenarioRun<'_> {
         let timeline = runner.journal.timeline();
         let has_skipped =
             timeline.events.iter().any(|it| matches!(it.event, Event::TimeSkipped { .. }));
-        let rules = Rules {
-            clients: Vec::new(),
-            ..runner.rules().with_quiet_at_most(Recovery::SHORT_QUIET)
-        };
+        let rules = Rules { clients: Vec::new(), ..runner.rules().with_short_quiet() };
         let now_us = micros(runner.platform.now());
 
         let has_recovered = !has_skipped || is_quiet(&rules, &timeline, now_us..now_us);

@@ -32,7 +32,7 @@ const DRAIN_TIME: Duration = Duration::from_secs(10);
 const UNTIL_STOPPED: Duration = Duration::from_hours(7 * 24);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Load {
+pub(super) enum Load {
     /// Every client, with the last rate that it had.
     Full,
     /// One user of every client.
@@ -47,13 +47,8 @@ impl ScenarioRun<'_> {
 
         let is_quiet = match (runner.scenario.control, rules.recovery) {
             (Some(Control::Baseline), Some(recovery)) => {
-                for (load, time) in
-                    [(Load::Reduced, recovery.within.0), (Load::Full, recovery.quiet())]
-                {
-                    let hosts = self.start_load(load, time);
-                    self.run_until(sleep(time)).await;
-                    self.stop_load(&hosts).await;
-                }
+                self.run_load(Load::Reduced, recovery.within.0).await;
+                self.run_load(Load::Full, recovery.quiet()).await;
                 true
             }
             (None, _) if needs_quiet_period(rules, &runner.journal.timeline()) => {
@@ -100,6 +95,12 @@ impl ScenarioRun<'_> {
         } else {
             (!left.is_zero()).then_some((Load::Reduced, POLL_INTERVAL.max(left)))
         }
+    }
+
+    pub(super) async fn run_load(&mut self, load: Load, time: Duration) {
+        let hosts = self.start_load(load, time);
+        self.run_until(sleep(time)).await;
+        self.stop_load(&hosts).await;
     }
 
     /// Starts the clients for at least `time`, and returns their hosts.
