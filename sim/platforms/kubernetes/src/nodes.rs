@@ -103,9 +103,7 @@ impl NodeAccess {
         // Without Docker, the nodes may still have the image.
         let built = images::build(IMAGE, DOCKERFILE).await;
         if built.is_ok() {
-            images::load(&kubectl.context, &[IMAGE.to_owned()].into())
-                .await
-                .map_err(inaccessible)?;
+            images::load_own(&kubectl.context, IMAGE).await.map_err(inaccessible)?;
         }
 
         let namespace = format!("{HELPER_NAMESPACE}{owner}");

@@ -1,7 +1,7 @@
 //! Adapts the manifests for a run and creates their objects, with Squall's label and in namespaces
 //! that the run owns.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -83,15 +83,18 @@ impl<'a> AppliedObjects<'a> {
     pub(crate) fn replace_image(&mut self, replacement: &ImageReplacement) {
         let all = self.objects.iter_mut().filter(|(object, _)| object.name == replacement.unit);
         for (_, value) in all {
-            for (path, key) in
-                POD_SPECS.into_iter().cartesian_product(["initContainers", "containers"])
-            {
-                let containers =
-                    value.pointer_mut(&format!("{path}/{key}")).and_then(Value::as_array_mut);
-                let named =
-                    containers.into_iter().flatten().find(|it| it["name"] == replacement.container);
-                named.into_iter().for_each(|container| replace_image(container, replacement));
-            }
+            for_each_container(value, |container| {
+                if container["name"] == replacement.container {
+                    replace_image(container, replacement);
+                }
+            });
+        }
+    }
+
+    /// Makes the containers run the images that were loaded into the nodes. `tags` has their tags by name.
+    pub(crate) fn use_loaded_images(&mut self, tags: &BTreeMap<String, String>) {
+        for (_, value) in &mut self.objects {
+            use_loaded_images(value, tags);
         }
     }
 
@@ -134,14 +137,10 @@ impl<'a> AppliedObjects<'a> {
 
     /// Returns the images of all containers.
     pub(crate) fn images(&self) -> BTreeSet<String> {
-        let pods = self
-            .objects
-            .iter()
-            .flat_map(|(_, value)| POD_SPECS.iter().filter_map(|path| value.pointer(path)));
-        let containers = pods.flat_map(|pod| {
-            let lists = ["initContainers", "containers"].map(|key| pod[key].as_array());
-            lists.into_iter().flatten().flatten()
+        let lists = self.objects.iter().flat_map(|(_, value)| {
+            container_lists().filter_map(move |list| value.pointer(&list)?.as_array())
         });
+        let containers = lists.flatten();
         containers.filter_map(|one| Some(one["image"].as_str()?.to_owned())).collect()
     }
 
@@ -260,19 +259,53 @@ fn prepared(
         }
     }
 
-    for path in POD_SPECS {
-        let Some(pod) = value.pointer_mut(path) else { continue };
-        for key in ["initContainers", "containers"] {
-            let containers = pod.get_mut(key).and_then(Value::as_array_mut);
-            for container in containers.into_iter().flatten() {
-                // By default, a `latest` image is pulled from a registry even if the node has it.
-                if container.get("imagePullPolicy").is_none() {
-                    container["imagePullPolicy"] = "IfNotPresent".into();
-                }
-            }
+    for_each_container(&mut value, |container| {
+        // By default, a `latest` image is pulled from a registry even if the node has it.
+        if container.get("imagePullPolicy").is_none() {
+            container["imagePullPolicy"] = "IfNotPresent".into();
+        }
+    });
+    Some(value)
+}
+
+/// Returns the JSON pointers to the lists of containers that an object can have.
+fn container_lists() -> impl Iterator<Item = String> {
+    let lists = POD_SPECS.into_iter().cartesian_product(["initContainers", "containers"]);
+    lists.map(|(path, key)| format!("{path}/{key}"))
+}
+
+fn for_each_container(object: &mut Value, mut change: impl FnMut(&mut Value)) {
+    for list in container_lists() {
+        let containers = object.pointer_mut(&list).and_then(Value::as_array_mut);
+        containers.into_iter().flatten().for_each(&mut change);
+    }
+}
+
+fn use_loaded_images(object: &mut Value, tags: &BTreeMap<String, String>) {
+    for_each_container(object, |container| {
+        if let Some(tag) = container["image"].as_str().and_then(|image| tags.get(image)) {
+            container["image"] = tag.as_str().into();
+            container["imagePullPolicy"] = "Never".into();
+        }
+    });
+}
+
+/// Returns a strategic merge patch that gives the containers `names` their image in `object`. It
+/// includes the pull policy, which depends on whether that image was loaded.
+pub(crate) fn image_patch(object: &Value, names: &[&str]) -> Value {
+    let mut patch = json!({});
+    for list in container_lists() {
+        let containers = object.pointer(&list).and_then(Value::as_array).into_iter().flatten();
+        let named = containers.filter(|it| names.iter().any(|name| it["name"] == *name));
+        let entries = Vec::from_iter(named.map(|it| {
+            json!({"name": it["name"], "image": it["image"], "imagePullPolicy": it["imagePullPolicy"]})
+        }));
+        if !entries.is_empty() {
+            *list.split('/').skip(1).fold(&mut patch, |parent, key| &mut parent[key]) =
+                entries.into();
         }
     }
-    Some(value)
+    patch
 }
 
 /// Limits the effects of an object to the run with this label.
@@ -409,6 +442,25 @@ mod tests {
         assert_eq!(volume["spec"]["persistentVolumeReclaimPolicy"], "Retain");
         let class = confined(json!({"kind": "PriorityClass", "globalDefault": true}));
         assert!(class["globalDefault"] == false && class["preemptionPolicy"] == "Never");
+    }
+
+    #[test]
+    fn loaded_images_run_under_their_own_tags_and_are_never_pulled() {
+        let container = |name: &str, image: &str, policy: &str| json!({"name": name, "image": image, "imagePullPolicy": policy});
+        let deployment = |pod: Value| json!({"spec": {"template": {"spec": pod}}});
+        let mut object = deployment(json!({
+            "initContainers": [container("migrate", "web", "IfNotPresent")],
+            "containers": [container("web", "web", "Always"), container("proxy", "nginx", "Always")],
+        }));
+        use_loaded_images(&mut object, &[("web".to_owned(), "own:1".to_owned())].into());
+        let expected = deployment(json!({
+            "initContainers": [container("migrate", "own:1", "Never")],
+            "containers": [container("web", "own:1", "Never"), container("proxy", "nginx", "Always")],
+        }));
+        assert_eq!(object, expected);
+
+        let patch = deployment(json!({"containers": [container("web", "own:1", "Never")]}));
+        assert_eq!(image_patch(&object, &["web"]), patch);
     }
 
     #[test]

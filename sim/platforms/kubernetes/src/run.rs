@@ -182,7 +182,10 @@ async fn prepare(
         Diagnostics::check(steps.unsupported_steps(&access).await).map_err(Error::Unsupported)?;
     }
     let images = versions.iter().flat_map(|(_, objects)| objects.images()).collect();
-    images::load(&kubectl.context, &images).await?;
+    let tags = images::load(&kubectl.context, nodes, &images).await?;
+    for (_, objects) in &mut versions {
+        objects.use_loaded_images(&tags);
+    }
     Ok(ClusterSystem {
         kubectl: kubectl.clone(),
         owner: owner.clone(),

@@ -10,7 +10,7 @@ use squall_kubernetes::{InstallStep, SourceObject};
 use tokio::time::sleep;
 
 use super::{ClusterPlatform, POLL_INTERVAL, resource};
-use crate::objects::{namespace, submit};
+use crate::objects::{image_patch, namespace, submit};
 
 impl ClusterPlatform {
     /// Deploys the version with this index, and deletes the objects that it lacks. Waits for hooks, but not for rollouts.
@@ -57,7 +57,7 @@ impl ClusterPlatform {
         .await
     }
 
-    /// Runs `kubectl set image` for the containers of these workloads that have `image` in a version.
+    /// Like `kubectl set image`, updates the containers of these workloads that have `image` in a version.
     pub(super) async fn set_image(
         &self,
         index: usize,
@@ -65,18 +65,22 @@ impl ClusterPlatform {
         image: &str,
     ) -> Result<(), String> {
         let targets: Vec<_> = names.iter().map(|name| self.workload(name)).try_collect()?;
-        let workloads = self.system().versions[index].plan.workloads.iter();
-        let commands = workloads
-            .filter(|it| targets.iter().any(|target| it.has_name_of(target)))
-            .map(|workload| {
-                let containers = workload.template.all_containers().filter(|it| it.image == image);
-                format!(
-                    "set image {} {}",
-                    resource(workload),
-                    containers.map(|it| format!("{}={image}", it.name)).join(" ")
-                )
-            });
-        self.run_in_order(&Vec::from_iter(commands)).await
+        let version = &self.system().versions[index];
+        let mut commands = Vec::new();
+        for workload in &version.plan.workloads {
+            if !targets.iter().any(|target| workload.has_name_of(target)) {
+                continue;
+            }
+            let containers = workload.template.all_containers().filter(|it| it.image == image);
+            let containers = Vec::from_iter(containers.map(|it| it.name.as_str()));
+            for (object, value) in &version.objects {
+                if object.is(workload.kind.name(), &workload.namespace, &workload.name) {
+                    let patch = image_patch(value, &containers);
+                    commands.push(format!("patch {} --patch={patch}", resource(workload)));
+                }
+            }
+        }
+        self.run_in_order(&commands).await
     }
 
     /// Waits for all workloads of the current version, other than the hooks that have completed or were deleted.
