@@ -120,6 +120,60 @@ fn undecodable_manifest_in_a_subdirectory_is_an_error() {
     project.check("validate k8s", 254, "db/db.yaml");
 }
 
+/// Returns a ConfigMap in JSON.
+fn config_map(name: &str) -> String {
+    format!(
+        "{{\n\t\"apiVersion\": \"v1\",\n\t\"kind\": \"ConfigMap\",\n\t\"metadata\": {{\"name\":\"{name}\"}}\n}}\n"
+    )
+}
+
+#[test]
+fn directory_includes_json_manifests_and_no_other_json() {
+    let project = Project::new("manifests-json", &[("k8s/web.yaml", WEB)]);
+    project.write("k8s/a.json", &config_map("a"));
+    project.write("k8s/more/b.json", &config_map("b"));
+    project.write("k8s/list.json", &format!("[{}]", config_map("c")));
+    project.write("k8s/settings.json", "// invalid\n{\"a\": [\"kind\", \"apiVersion\"");
+    project.write("k8s/large.json", &" ".repeat(5 << 20));
+    project.check("validate k8s", 0, "4 objects");
+    project.write("k8s/a.json", config_map("a").trim_end().trim_suffix('}'));
+    project.check("validate k8s", 254, "k8s/a.json");
+}
+
+#[test]
+fn directory_includes_symlinked_directories_once() {
+    let project = Project::new("manifests-links", &[("k8s/a/web.yaml", WEB)]);
+    project.write("shared/a.json", &config_map("a"));
+    project.write("unrelated.json", &config_map("b"));
+    project.write("../outside/c.json", &config_map("c"));
+    for (link, target) in [
+        ("k8s/shared", "../shared"),
+        ("k8s/again", "../shared"),
+        ("k8s/b", "a"),
+        ("k8s/web.yaml", "a/web.yaml"),
+        ("k8s/root", ".."),
+        ("k8s/far", "../../outside"),
+        ("shared/loop", "../k8s"),
+    ] {
+        symlink(target, project.0.join(link)).unwrap();
+    }
+    project.check("validate k8s", 0, "3 objects");
+    project.scenario("kubernetes: k8s");
+    project.check("run s.yaml", 0, "not simulated: symlink far passed");
+}
+
+#[test]
+fn verdict_names_a_kustomization_or_chart_that_is_not_read() {
+    let project = Project::new("manifests-unread", &[("k8s/web.yaml", WEB)]);
+    project.write("k8s/worker/kustomization.yaml", "resources: [a.json]");
+    project.write("k8s/worker/a.json", &config_map("a"));
+    project.write("k8s/shop/Chart.yaml", CHART);
+    project.scenario("kubernetes: k8s");
+    project.check("run s.yaml", 0, "not simulated: chart shop, kustomization worker passed");
+    project.scenario("kubernetes: [k8s, k8s/worker]");
+    project.check("run s.yaml", 0, "not simulated: chart shop passed");
+}
+
 #[test]
 fn standard_input_is_saved_once_and_privately() {
     let project = Project::new("manifests-stdin", &[]);

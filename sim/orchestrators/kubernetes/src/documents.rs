@@ -6,11 +6,11 @@
 //!
 //! Out of scope: relations between objects; see [`super::plan::plan`].
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_container::limits::ExpansionBudget;
+use squall_container::limits::{ExpansionBudget, ascii_only};
 use squall_container::notes::PlanningNotes;
 use squall_container::{BaseDirectory, FileSource};
 use squall_host::{Diagnostic, Diagnostics, Origin};
@@ -140,6 +140,12 @@ pub fn read_with(
 ) -> Result<ParsedManifests, Diagnostics> {
     let mut reader =
         ManifestReader { source: source.clone(), options: options.clone(), ..Default::default() };
+    // A directory does not include what is also named.
+    for path in paths {
+        let is_directory = input::represents_directory(Path::new(path));
+        let directory = BaseDirectory::from_file(path).resolve(".");
+        reader.visit(if is_directory { &directory } else { path });
+    }
     for path in paths {
         reader.path(path, options);
     }
@@ -170,6 +176,8 @@ pub(super) struct ManifestReader {
     references: Vec<String>,
     skipped: SkippedObjects,
     budget: ExpansionBudget,
+    /// The canonical paths that are named, or that the search of a directory has reached.
+    visited: BTreeSet<PathBuf>,
 }
 
 impl ManifestReader {
@@ -197,17 +205,22 @@ impl ManifestReader {
             return self.notes.report_error(&origin, message, "");
         }
         let mut has_manifests = false;
-        for name in self.source.list(directory).iter().filter(|name| input::is_yaml(name)) {
+        for name in self.source.list(directory) {
             let file = format!("{directory}/{name}");
-            let text = self.read_text(&file);
-            if text.as_deref().is_none_or(may_be_manifest) {
-                has_manifests = true;
-                text.inspect(|text| self.text(&file, text));
+            if !input::is_yaml(&name) {
+                has_manifests |= self.json_file(&file);
+            } else if self.visit(&file) {
+                let text = self.read_text(&file);
+                if text.as_deref().is_none_or(may_be_manifest) {
+                    has_manifests = true;
+                    text.inspect(|text| self.text(&file, text));
+                }
             }
         }
         has_manifests |= self.subdirectories(directory);
         if !has_manifests {
-            let message = "no manifests found: no .yaml or .yml file has a Kubernetes object";
+            let message =
+                "no manifests found: no .yaml, .yml or .json file has a Kubernetes object";
             self.notes.report_error(&origin, message, "");
         }
     }
@@ -217,30 +230,40 @@ impl ManifestReader {
         let mut has_manifests = false;
         for name in self.source.list(parent) {
             let directory = format!("{parent}/{name}");
-            if !input::is_searched(&self.source.find(&directory)) {
+            let found = self.source.find(&directory);
+            let is_ancestor = self.canonical(parent).starts_with(self.canonical(&directory));
+            if !input::may_have_manifests(&found) || is_ancestor || !self.visit(&directory) {
                 continue;
             }
-            if let Some(file) =
-                kustomize::find_file(&directory).or_else(|| helm::find_file(&directory))
+            if let Err(reason) = self.source.check(&found) {
+                self.note_unread(&directory, &format!("symlink {name}"), &reason);
+                continue;
+            }
+            let kustomization = kustomize::find_file(&directory).map(|it| ("kustomization", it));
+            if let Some((kind, file)) =
+                kustomization.or_else(|| Some(("chart", helm::find_file(&directory)?)))
             {
-                let message = "a kustomization or chart in a subdirectory is not read";
-                let help = format!("to run it, name {directory} itself");
-                self.notes.warn(&Origin::new(file, 0), message, help);
+                let reason =
+                    "it is in a subdirectory; to include it, list it in `system.kubernetes`";
+                self.note_unread(&file, &format!("{kind} {name}"), reason);
                 continue;
             }
-            if let Err(error) = self.source.view().list(&self.source.find(&directory)) {
+            if let Err(error) = self.source.view().list(&found) {
                 let message =
                     format!("cannot list the directory, which may have manifests: {error}");
                 let help = "make it readable, or name the manifests instead of its parent";
                 self.notes.report_error(&Origin::new(directory, 0), message, help);
                 continue;
             }
-            for name in self.source.list(&directory).iter().filter(|name| input::is_yaml(name)) {
+            for name in self.source.list(&directory) {
                 let file = format!("{directory}/{name}");
+                if !input::is_yaml(&name) {
+                    has_manifests |= self.json_file(&file);
+                    continue;
+                }
                 // Other files are not inputs of the plan. An unreadable one is an error.
                 let bytes = self.source.read_bytes(&file).ok();
-                if bytes
-                    .is_none_or(|it| input::is_manifest(&squall_container::limits::ascii_only(&it)))
+                if bytes.is_none_or(|it| input::is_manifest(&ascii_only(&it))) && self.visit(&file)
                 {
                     has_manifests = true;
                     self.file(&file);
@@ -249,6 +272,40 @@ impl ManifestReader {
             has_manifests |= self.subdirectories(&directory);
         }
         has_manifests
+    }
+
+    /// Reads an entry of a directory if it is a JSON manifest, and then returns true.
+    fn json_file(&mut self, file: &str) -> bool {
+        if !input::is_small_json(&self.source.find(file)) || !self.visit(file) {
+            return false;
+        }
+        match self.source.read_bytes(file) {
+            Ok(bytes) if input::is_json_manifest(&ascii_only(&bytes)) => {
+                self.file(file);
+                return true;
+            }
+            Ok(_) => {}
+            // Most JSON files are not manifests, so this is not an error.
+            Err(reason) => {
+                self.note_unread(file, squall_container::images::file_name(file), &reason)
+            }
+        }
+        false
+    }
+
+    /// Reports a part of a directory that may have manifests. The verdict names it as `what`.
+    fn note_unread(&self, path: &str, what: &str, reason: &str) {
+        self.notes.note_ignored(&Origin::new(path, 0), format!("{what}: not read: {reason}"));
+    }
+
+    /// Returns false if `path` has been visited before, possibly through a symlink.
+    fn visit(&mut self, path: &str) -> bool {
+        self.visited.insert(self.canonical(path))
+    }
+
+    fn canonical(&self, path: &str) -> PathBuf {
+        let found = self.source.find(path);
+        found.canonicalize().unwrap_or(found)
     }
 
     /// Returns a reader for the same files without any objects, for a trial read.

@@ -65,23 +65,47 @@ pub fn find_systems(directory: &Path) -> Vec<PathBuf> {
         );
     }
     if systems.is_empty()
-        && (has_manifest(directory, "") || has_nested_workload(directory, DEPTH_MAX))
+        && (has_manifest(directory, None) || has_nested_workload(directory, DEPTH_MAX))
     {
         systems.push(directory.join(ALL_FILES));
     }
     systems
 }
 
-/// Returns true if a file in a manifest directory should be read.
 pub(super) fn is_yaml(name: &str) -> bool {
     name.ends_with(".yaml") || name.ends_with(".yml")
 }
 
-/// Returns true if a path is a subdirectory that may have manifests. A symlink could lead to another
-/// project.
-pub(super) fn is_searched(path: &Path) -> bool {
+/// Returns true if a path is a JSON file that is small enough to be a manifest.
+pub(super) fn is_small_json(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "json")
+        && path.metadata().is_ok_and(|it| it.is_file() && it.len() <= squall_view::FILE_MAX_BYTES)
+}
+
+/// Returns true if a path is a subdirectory that may have manifests, or a symlink to one.
+pub(super) fn may_have_manifests(path: &Path) -> bool {
     let is_hidden = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-    path.is_dir() && !path.is_symlink() && !is_hidden && !squall_view::has_dependencies(path)
+    path.is_dir() && !is_hidden && !squall_view::has_dependencies(path)
+}
+
+/// Returns true if a path is a subdirectory that may have a system. A symlink could lead to another
+/// project.
+fn is_searched(path: &Path) -> bool {
+    !path.is_symlink() && may_have_manifests(path)
+}
+
+/// Returns true if a JSON file is a Kubernetes object or list, or starts like one and is invalid.
+pub(super) fn is_json_manifest(text: &str) -> bool {
+    const KEYS: [&str; 2] = ["\"apiVersion\"", "\"kind\""];
+    if !KEYS.iter().all(|key| text.contains(key)) {
+        return false;
+    }
+    let Ok(root) = serde_json::from_str::<serde_json::Value>(text) else {
+        let start = text.trim_start().trim_prefix('{').trim_start();
+        return KEYS.iter().any(|key| start.starts_with(key));
+    };
+    let has = |key: &str| root.get(key).is_some();
+    has("apiVersion") && has("kind") && (has("metadata") || has("items"))
 }
 
 /// Returns true if a YAML file has the two top-level keys of every Kubernetes object.
@@ -104,15 +128,22 @@ fn has_nested_workload(directory: &Path, depth: u8) -> bool {
 
 fn find_system(directory: &Path) -> Option<PathBuf> {
     let mut files = kustomize::FILES.iter().chain([&helm::FILE]).map(|name| directory.join(name));
-    let plain = || has_manifest(directory, "containers:").then(|| directory.join(ALL_FILES));
+    let plain = || has_manifest(directory, Some("containers")).then(|| directory.join(ALL_FILES));
     files.find(|file| file.is_file()).or_else(plain)
 }
 
-/// Returns true if a manifest in `directory` contains `part`.
-fn has_manifest(directory: &Path, part: &str) -> bool {
-    let files = entries(directory).into_iter().filter(|path| is_yaml(&path.to_string_lossy()));
-    let mut texts = files.filter_map(|path| read_named_file(&path).ok());
-    texts.any(|text| text.contains(part) && is_manifest(&text))
+/// Returns true if a manifest in `directory` has `key`, if one is given.
+fn has_manifest(directory: &Path, key: Option<&str>) -> bool {
+    entries(directory).iter().any(|path| {
+        let has_key = |text: &str, end| key.is_none_or(|key| text.contains(&format!("{key}{end}")));
+        if is_yaml(&path.to_string_lossy()) {
+            read_named_file(path).is_ok_and(|text| has_key(&text, ':') && is_manifest(&text))
+        } else {
+            is_small_json(path)
+                && read_named_file(path)
+                    .is_ok_and(|text| has_key(&text, '"') && is_json_manifest(&text))
+        }
+    })
 }
 
 fn entries(directory: &Path) -> Vec<PathBuf> {
