@@ -27,7 +27,8 @@ pub struct ContainerInfo {
     /// Values assumed for settings that the configuration does not specify, each with its reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub assumed: Vec<String>,
-    /// True if the project builds the image, but an existing one ran. It may have older code.
+    /// True if the project builds the image or always pulls it, but an existing one ran. It may have
+    /// older code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_rebuilt: bool,
 }
@@ -102,8 +103,8 @@ impl ReplacedContainers {
             describe(&self.skipped, "was skipped", "were skipped"),
             describe(
                 &self.not_rebuilt,
-                "ran an image that was not rebuilt",
-                "ran images that were not rebuilt",
+                "ran an image that was not rebuilt or updated",
+                "ran images that were not rebuilt or updated",
             ),
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");

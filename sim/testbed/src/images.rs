@@ -135,6 +135,7 @@ fn find(
     let mut found = names.map(|name| finder.find(&name)).find_map(Result::transpose).transpose()?;
 
     let policy = if is_versioned { PullPolicy::Never } else { mode.policy(image, permissions) };
+    let mut not_rebuilt = image.build.is_some();
     if policy == PullPolicy::Always || (policy == PullPolicy::Missing && found.is_none()) {
         match finder.pull(&image.reference, policy == PullPolicy::Always) {
             Ok(pulled) => found = Some(pulled),
@@ -142,14 +143,15 @@ fn find(
             Err(error @ (ImageError::Pull { .. } | ImageError::EngineUnknown(_)))
                 if found.is_some() && permissions.pull.is_none() =>
             {
-                on_failed_refresh(&error)
+                on_failed_refresh(&error);
+                not_rebuilt = true;
             }
             Err(error) => return Err(error),
         }
     }
 
     if let Some(found) = found {
-        return Ok(Ok(LocalImage { not_rebuilt: image.build.is_some(), ..local(&found) }));
+        return Ok(Ok(LocalImage { not_rebuilt, ..local(&found) }));
     }
 
     let reason = match &image.build {

@@ -52,13 +52,17 @@ impl Project {
         fs::remove_file(self.0.join("shop").join(path)).unwrap();
     }
 
-    fn squall(&self, line: &str) -> Output {
+    fn command(&self, line: &str) -> Command {
         let mut squall = command(&self.0.join("shop"), &Vec::from_iter(line.split(' ')));
         squall.env("SQUALL_ENGINES", self.0.join("engine/docker"));
         squall
             .env("SQUALL_IMAGES", self.0.join("store"))
             .env("XDG_CACHE_HOME", self.0.join("cache"));
-        squall.output().unwrap()
+        squall
+    }
+
+    fn squall(&self, line: &str) -> Output {
+        self.command(line).output().unwrap()
     }
 
     /// Runs a command, checks its exit status, and returns its unwrapped output.
@@ -117,6 +121,20 @@ fn edit_is_built_under_another_tag_than_the_users_and_no_build_is_reported() {
     let sweep = json("sweep s.yaml --seeds 0 --no-build --format json");
     assert_contains(&sweep, &[r#""not_rebuilt":["api"]"#]);
     assert_eq!(project.take_builds(), [] as [Value; 0]);
+}
+
+#[test]
+#[needs(GUESTS, BUSYBOX)]
+fn verdict_names_an_image_whose_pull_has_failed() {
+    let project = Project::new("build-failed-pull");
+    project.expect(0, "run s.yaml");
+    project.tag(&project.take_builds()[0]["api"]["image"], "acme/web:1");
+    project.write("compose.yaml", &COMPOSE.replace("build: .", "pull_policy: always"));
+
+    // The engine cannot pull.
+    let output = project.command("run s.yaml").env_remove("SQUALL_PULL").output().unwrap();
+    assert_contains(&unwrapped(&combined(&output)), &["cannot pull", NOT_REBUILT]);
+    assert!(!project.expect(0, "run s.yaml --pull never").contains(NOT_REBUILT));
 }
 
 #[test]

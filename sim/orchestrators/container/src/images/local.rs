@@ -101,7 +101,7 @@ pub struct LocalImage {
     pub root: PathBuf,
     /// The `config` object of the OCI image specification (config.md), as JSON.
     pub config: String,
-    /// True if the project builds the image, but this is an existing one.
+    /// True if the project builds the image or always pulls it, but this is an existing one.
     pub not_rebuilt: bool,
 }
 
