@@ -399,7 +399,7 @@ impl Scenario {
         starter::default_scenario(&options, path, &text)
             .unwrap_or(Ok(text))
             .and_then(|text| Self::read_as(shown, &text, variant, invariants).map_err(hints::add))
-            .and_then(|scenario| selection.apply(scenario, path))
+            .and_then(|scenario| selection.apply(scenario, path, source))
             .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
     }
 

@@ -405,3 +405,38 @@ fn replay_applies_a_recorded_no_build_but_no_recorded_permission() {
     assert_contains(&err(&project.squall("run run.json")), &["`--no-build` forbids building it"]);
     assert_eq!(project.builds(), None);
 }
+
+#[test]
+fn compose_file_variable_selects_the_files_unless_they_are_named() {
+    let project = Project::new();
+    let service = |name: &str| format!("services: {{{name}: {{image: acme/{name}}}}}");
+    project.write("compose.yaml", &service("base"));
+    project.write("compose.override.yaml", &service("development"));
+    project.write("prod.yaml", &service("production"));
+    project.write("other/compose.yaml", &service("other"));
+    project.scenario("compose: compose.yaml, use: {'*': stub}", PHASES);
+    let services = |dotenv: &str, args: &str| {
+        project.write(".env", dotenv);
+        let run = project.squall(&format!("{args} --format json"));
+        assert!(out(&run).contains("verdict"), "{}", combined(&run));
+        let names = ["base", "development", "production"].into_iter();
+        Vec::from_iter(names.filter(|name| out(&run).contains(&format!("acme/{name}"))))
+    };
+
+    let both = "COMPOSE_FILE=compose.yaml:prod.yaml";
+    assert_eq!(services("", "run ."), ["base", "development"]);
+    assert_eq!(services(both, "run ."), ["base", "production"]);
+    assert_eq!(services(both, "run s.yaml -f compose.yaml"), ["base"]);
+    assert_eq!(services("COMPOSE_FILE=prod.yaml", "run ."), ["production"]);
+    let separated = "COMPOSE_PATH_SEPARATOR=,\nCOMPOSE_FILE=compose.yaml,prod.yaml";
+    assert_eq!(services(separated, "run ."), ["base", "production"]);
+
+    for (list, error) in
+        [("compose.yaml:a.yaml", "no file"), ("other/compose.yaml", "another directory")]
+    {
+        project.write(".env", &format!("COMPOSE_FILE={list}"));
+        assert_contains(&unwrapped(&err(&project.squall("run ."))), &["COMPOSE_FILE", error]);
+    }
+    project.write(".env", "COMPOSE_FILE=compose.yaml:keys/id");
+    project.assert_rejected("run .", "COMPOSE_FILE");
+}

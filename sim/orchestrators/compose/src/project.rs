@@ -16,6 +16,7 @@ mod ports;
 mod references;
 mod runtime;
 mod scalars;
+mod selection;
 mod service;
 mod size;
 mod tags;
@@ -47,9 +48,9 @@ use tags::Layer;
 /// Settings that come from outside the Compose file.
 #[derive(Clone, Debug, Default)]
 pub struct ComposeOptions {
-    /// Override files, merged in order as with `docker compose -f A -f B`. If empty,
-    /// `docker-compose.override.yml` is used if it exists. The main file is not merged again, so
-    /// listing only that file disables the default.
+    /// Override files, merged in order as with `docker compose -f A -f B`. If empty, a main
+    /// file with a default name selects the files in `COMPOSE_FILE`, or else an override file with a
+    /// default name. The main file is not merged again, so listing only that file disables both.
     pub override_files: Vec<String>,
     /// A final YAML override that is merged last, with the name of the file that contains it.
     pub inline_override: Option<(Arc<str>, YamlNode)>,
@@ -65,29 +66,33 @@ pub struct ComposeOptions {
 /// The default Compose file names, in lookup order.
 pub const DEFAULT_FILE_NAMES: [&str; 4] =
     ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
-const OVERRIDES: [&str; 4] = [
-    "compose.override.yml",
-    "compose.override.yaml",
-    "docker-compose.override.yml",
-    "docker-compose.override.yaml",
-];
 
-/// Reads the Compose file at `path` and the `.env` file in the same directory.
+/// Reads the project of the Compose file at `path`, with the `.env` file in the same directory.
 pub fn read(path: &str, options: &ComposeOptions) -> Result<ComposeProject, Diagnostics> {
-    let read = |path: &str| {
-        let text = options.source.read_text(path);
-        text.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))
-    };
-    let text = read(path)?;
-    let mut variables = BTreeMap::new();
+    let text = read_file(path, options)?;
+    read_text(path, &text, &read_variables(path, options)?, options)
+}
+
+fn read_file(path: &str, options: &ComposeOptions) -> Result<String, Diagnostic> {
+    let text = options.source.read_text(path);
+    text.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))
+}
+
+/// Returns the values for `${VAR}` in the project of the Compose file at `path`.
+fn read_variables(
+    path: &str,
+    options: &ComposeOptions,
+) -> Result<BTreeMap<String, String>, Diagnostics> {
+    let outer = options.variables.clone();
     let dotenv = BaseDirectory::from_file(path).resolve(".env");
-    if Path::new(&dotenv).is_file() {
-        let values = values::env_file(&read(&dotenv)?, &options.variables);
-        variables = values
-            .map_err(|(line, message)| Diagnostic::at(Origin::new(&*dotenv, line), message))?;
+    if !Path::new(&dotenv).is_file() {
+        return Ok(outer);
     }
-    variables.extend(options.variables.clone());
-    read_text(path, &text, &variables, options)
+    let text = read_file(&dotenv, options)?;
+    let mut variables = values::env_file(&text, &outer)
+        .map_err(|(line, message)| Diagnostic::at(Origin::new(&*dotenv, line), message))?;
+    variables.extend(outer);
+    Ok(variables)
 }
 
 /// Parses the text of a Compose file. `path` is used to resolve relative paths and in diagnostics.
@@ -97,6 +102,11 @@ pub fn read_text(
     variables: &BTreeMap<String, String>,
     options: &ComposeOptions,
 ) -> Result<ComposeProject, Diagnostics> {
+    let files = selection::files(path, variables, options)?;
+    // `COMPOSE_FILE` can start with another file.
+    let text = &if files[0] == path { text.to_owned() } else { read_file(&files[0], options)? };
+    let path = files[0].as_str();
+
     let mut problems = FileProblems::new(path);
     let layer = Layer::parse(path, text)?;
     let name = layer.root.get("name").and_then(|name| interpolate(name.text()?, variables).ok());
@@ -116,8 +126,8 @@ pub fn read_text(
     };
 
     let mut root = layers.resolve(path, &BaseDirectory::from_file(path), layer)?.root;
-    for file in override_files(path, options) {
-        root = merge(Some(root), layers.read(&file, &BaseDirectory::from_file(&file))?);
+    for file in &files[1..] {
+        root = merge(Some(root), layers.read(file, &BaseDirectory::from_file(file))?);
     }
     if let Some((file, node)) = &options.inline_override {
         let layer = Layer::untagged(node.clone());
@@ -128,8 +138,9 @@ pub fn read_text(
     let file: Option<File> = problems.read(&root);
     // Cross-key validation runs only if every individual key is valid.
     let file = file.filter(|_| problems.is_empty());
-    let project = file
-        .and_then(|file| project(path, (file, &root), &sources, variables, options, &mut problems));
+    let project = file.and_then(|file| {
+        project(&files, (file, &root), &sources, variables, options, &mut problems)
+    });
 
     let mut project = problems.finish(project).map_err(|mut problems| {
         let origins = problems.0.iter_mut().filter_map(|one| one.origin.as_mut());
@@ -141,31 +152,19 @@ pub fn read_text(
 }
 
 /// Returns the project's files in merge order, as they would be passed to `docker compose -f`.
-pub fn files(path: &str, options: &ComposeOptions) -> Vec<String> {
-    let overrides = override_files(path, options);
-    std::iter::once(path.to_owned()).chain(overrides).collect()
-}
-
-/// Returns the override files that are merged into the main file.
-fn override_files(path: &str, options: &ComposeOptions) -> Vec<String> {
-    let name = path.rsplit('/').next().unwrap_or(path);
-    if !options.override_files.is_empty() || !DEFAULT_FILE_NAMES.contains(&name) {
-        return options.override_files.iter().filter(|file| *file != path).cloned().collect();
-    }
-    let directory = BaseDirectory::from_file(path);
-    let mut overrides = OVERRIDES.iter().map(|name| directory.resolve(name));
-    let found = overrides.find(|path| Path::new(path).is_file());
-    found.into_iter().collect()
+pub fn files(path: &str, options: &ComposeOptions) -> Result<Vec<String>, Diagnostics> {
+    Ok(selection::files(path, &read_variables(path, options)?, options)?)
 }
 
 fn project(
-    path: &str,
+    files: &[String],
     (file, root): (File, &YamlNode),
     sources: &LineOrigins,
     variables: &BTreeMap<String, String>,
     options: &ComposeOptions,
     problems: &mut FileProblems,
 ) -> Option<ComposeProject> {
+    let path = files[0].as_str();
     let Some(services) = file.services else {
         problems.add(0, "no `services:` in this file");
         return None;
@@ -203,7 +202,7 @@ fn project(
     let mut project = ComposeProject {
         name,
         file: path.into(),
-        files: files(path, options),
+        files: files.to_vec(),
         source: options.source.clone(),
         services: Vec::new(),
         inactive: Vec::new(),

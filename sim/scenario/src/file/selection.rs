@@ -12,7 +12,8 @@ use super::{Scenario, SystemManifests};
 #[derive(Clone, Debug, Default)]
 pub struct ComposeSelection {
     /// Files to merge over the scenario's, relative to the current directory. As in Compose, any
-    /// entry disables the default override file. For Kubernetes, they are further manifests.
+    /// entry disables `COMPOSE_FILE` and the default override file. For Kubernetes,
+    /// they are further manifests.
     pub files: Vec<String>,
     pub profiles: Vec<String>,
 }
@@ -41,6 +42,7 @@ impl ComposeSelection {
         &self,
         mut scenario: Scenario,
         path: &Path,
+        source: &FileSource,
     ) -> Result<Scenario, Diagnostics> {
         let (paths, is_compose) = match &mut scenario.system.manifests {
             SystemManifests::Compose(paths) => (paths, true),
@@ -63,7 +65,8 @@ impl ComposeSelection {
             && names_listed_file
         {
             let main = directory(path).join(&only.value).display().to_string();
-            if squall_compose::files(&main, &ComposeOptions::default()).len() > 1 {
+            let options = ComposeOptions { source: source.clone(), ..ComposeOptions::default() };
+            if !squall_compose::files(&main, &options).is_ok_and(|files| files == [main.as_str()]) {
                 // See `ComposeOptions::override_files`.
                 paths.push(only.clone());
             }
