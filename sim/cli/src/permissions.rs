@@ -16,7 +16,7 @@ pub(crate) struct PermissionArgs {
     /// Let the project use this file or directory although it is outside the project (repeatable)
     #[arg(long, global = true, value_name = "PATH")]
     allow_path: Vec<PathBuf>,
-    /// Let the scenario's clients and `secrets` use this environment variable (repeatable)
+    /// Let Compose files, clients and `secrets` use this environment variable (repeatable)
     #[arg(long, global = true, value_name = "NAME")]
     allow_env: Vec<String>,
     /// Let a run on Docker or Kubernetes use and modify this existing volume, network or other

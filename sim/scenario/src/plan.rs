@@ -338,9 +338,8 @@ impl ScenarioPlan {
         let mut systems = systems.flatten().unwrap_or_default();
         systems.truncate(1 + versions.deployed.len());
         warnings.extend(versions.warnings.iter().map(|it| scenario.diagnostic(0, it.clone())));
-        let allowed = &programs.permissions.variables;
         let containers = systems.first().map(PlannedSystem::variables).unwrap_or_default();
-        environment::resolve(&mut scenario, directory, source, allowed, &containers, &mut problems);
+        environment::resolve(&mut scenario, directory, source, &containers, &mut problems);
         let mut outline = SystemOutline::of_versions(&systems);
         let secrets = Secrets::collect(&scenario, manifest, &systems);
         if !systems.is_empty() {

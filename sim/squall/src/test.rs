@@ -225,7 +225,7 @@ impl Test {
         self
     }
 
-    /// Lets clients send a variable of the process environment, like `--allow-env`.
+    /// Lets Compose files and clients use a variable of the process environment, like `--allow-env`.
     pub fn allow_env(&mut self, name: &str) -> &mut Self {
         self.permissions.variables.push(name.to_owned());
         self

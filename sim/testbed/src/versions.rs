@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_container::{ContainerImplementation, FileSource, ProjectBoundary};
+use squall_container::{ContainerImplementation, FileSource};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Selection;
 use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
@@ -60,8 +60,7 @@ pub fn open_versions(
     };
 
     // The current files may be invalid; planning only needs to reveal which files are read.
-    let boundary = ProjectBoundary::new(directory, &programs.permissions.paths);
-    let current = FileSource::default().confined(boundary.clone());
+    let current = programs.permissions.source(directory);
     let planned = plan(&current);
     let replaced_path = match replaced_path(current.files_read().keys(), old, new) {
         Ok(replaced_path) => replaced_path,
@@ -70,8 +69,8 @@ pub fn open_versions(
 
     let version = |path: &Path| {
         let source = FileSource::with_substitute(&replaced_path, path)
-            .map_err(|error| Diagnostics::from(at(&replaced_path, error.to_string())))?
-            .confined(boundary.clone());
+            .map_err(|error| Diagnostics::from(at(&replaced_path, error.to_string())))?;
+        let source = programs.permissions.confine(source, directory);
         let plan = plan(&source).map_err(|Diagnostics(mut problems)| {
             let origins = problems.iter_mut().filter_map(|one| one.origin.as_mut());
             origins.for_each(|origin| *origin = source_origin(&source, origin));

@@ -54,7 +54,7 @@ const OPTIONS: [(&str, &str); 18] = [
     ),
     (
         "-e --env --env-file --set",
-        "set variables in `.env` or `system.environment`; `--allow-env NAME` passes one to the clients",
+        "set variables in `.env` or `system.environment`; `--allow-env NAME` passes an exported one",
     ),
     ("--dry-run", "use `squall validate FILE`"),
     (

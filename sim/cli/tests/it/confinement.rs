@@ -324,8 +324,9 @@ fn environment_variables_need_allow_env() {
     let project = Project::new();
     let compose = "services: {a: {image: acme/a, ports: ['80:80'], environment: [TOKEN, 'B=${TOKEN:?unset}']}}";
     project.write("compose.yaml", compose);
-    assert!(err(&project.squall("validate compose.yaml --allow-env TOKEN")).contains("unset"));
-    project.write("compose.yaml", &compose.replace(":?unset", ""));
+    assert!(err(&project.squall("validate compose.yaml")).contains("unset"));
+    assert!(project.squall("validate compose.yaml --allow-env TOKEN").status.success());
+    project.write("compose.yaml", "services: {a: {image: acme/a, ports: ['80:80']}}");
     let client = "clients: [{name: c, get: 'http://localhost/${TOKEN}', rate: 1/s}]\n";
     project.scenario("compose: compose.yaml, use: {a: stub}", &format!("{client}{PHASES}"));
     assert!(err(&project.squall("run s.yaml")).contains("`--allow-env TOKEN`"));
@@ -369,7 +370,10 @@ fn build_gets_neither_outside_paths_nor_the_environment() {
         "compose.yaml",
         &format!("services: {{a: {{build: {{context: ., args: {args}}}}}}}"),
     );
-    project.scenario("compose: compose.yaml, environment: {DOCKER_HOST: elsewhere}", PHASES);
+    assert_contains(&unwrapped(&err(&project.squall("run s.yaml"))), &["`--allow-env TOKEN`"]);
+    assert_eq!(project.builds(), None);
+    let environment = "{DOCKER_HOST: elsewhere, TOKEN: own}";
+    project.scenario(&format!("compose: compose.yaml, environment: {environment}"), PHASES);
     project.squall("run s.yaml");
     let builds = project.builds().unwrap();
     assert_contains(&builds, &[r#""A":"unset""#, r#""B":"$${HOME}""#]);
@@ -439,4 +443,53 @@ fn compose_file_variable_selects_the_files_unless_they_are_named() {
     }
     project.write(".env", "COMPOSE_FILE=compose.yaml:keys/id");
     project.assert_rejected("run .", "COMPOSE_FILE");
+}
+
+#[test]
+fn exported_variable_that_would_change_the_project_is_an_error_without_its_value() {
+    let project = Project::new();
+    let same = format!("environment: {{A: '${{TOKEN:-{SECRET}}}'}}");
+    for (service, top, dotenv, is_error) in [
+        ("environment: {A: '${TOKEN:-a}'}", "", "", true),
+        ("environment: {A: $TOKEN}", "", "TOKEN=a", true),
+        ("environment: {A: $B}", "", "B=a${TOKEN}", true),
+        ("environment: [TOKEN]", "", "", true),
+        ("environment: {TOKEN: null}", "", "", true),
+        ("secrets: [s]", "secrets: {s: {environment: TOKEN}}", "TOKEN=a", true),
+        (&same, "", "", false),
+        ("environment: {A: $$TOKEN, B: '${HOME:-a}${PATH:-a}'}", "", "TOKEN=a", false),
+        ("}, b: {image: acme/b, profiles: [b], command: $TOKEN", "", "", false),
+    ] {
+        project.write(
+            "compose.yaml",
+            &format!("services: {{a: {{image: acme/a, {service}}}}}\n{top}"),
+        );
+        project.write(".env", dotenv);
+        project.scenario("compose: compose.yaml, use: {a: stub}", PHASES);
+        let output = project.squall("validate s.yaml");
+        let text = unwrapped(&combined(&output));
+        assert_eq!(!output.status.success(), is_error, "{service}: {text}");
+        assert_eq!(text.contains("`--allow-env TOKEN`"), is_error, "{service}: {text}");
+        assert!(!text.contains(SECRET), "{service}: {text}");
+
+        assert!(project.squall("validate s.yaml --allow-env TOKEN").status.success(), "{service}");
+        project.scenario("compose: compose.yaml, use: {a: stub}, environment: {TOKEN: b}", PHASES);
+        assert!(project.squall("validate s.yaml").status.success(), "{service}");
+    }
+}
+
+#[test]
+fn allowed_variable_is_masked_unless_it_is_the_tag_of_an_image() {
+    let project = Project::new();
+    let script = "echo values ${TAG} ${WORD}; sleep 100";
+    let echo =
+        format!("image: busybox, x-squall: {{use: emulator}}, command: [sh, -c, '{script}']");
+    let services = format!("a: {{image: 'acme/a:${{TAG}}'}}, b: {{{echo}}}");
+    project.write("compose.yaml", &format!("services: {{{services}}}"));
+    project.write(".env", "TAG=old");
+    project.scenario("compose: compose.yaml, use: {a: stub}", PHASES);
+    let args = "run s.yaml --allow-env TAG --allow-env WORD --logs";
+    let mut squall = command(&project.root, &Vec::from_iter(args.split(' ')));
+    squall.env("TAG", "release-candidate").env("WORD", "opensesame");
+    assert_contains(&combined(&squall.output().unwrap()), &["values release-candidate ${WORD}"]);
 }

@@ -49,7 +49,7 @@ pub struct ComposePlan {
     pub project: String,
     /// The Compose file, followed by those that were merged into it.
     pub files: Vec<String>,
-    /// The values that the scenario sets for `${VAR}` in those files.
+    /// The values that the scenario and `--allow-env` set for `${VAR}` in those files.
     pub environment: BTreeMap<String, String>,
     pub services: Vec<Arc<ServicePlan>>,
     /// All containers, in start order.

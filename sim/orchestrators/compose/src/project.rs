@@ -6,6 +6,7 @@
 //! Out of scope: images, Dockerfiles and mounts, which are resolved during planning.
 
 mod build;
+mod exported;
 mod file;
 mod forms;
 mod layers;
@@ -39,6 +40,7 @@ pub use paths::{check_merged_paths, inherited_environment};
 pub(crate) use references::inherit_mounts;
 pub use tags::parse_yaml;
 
+use exported::ExportedVariables;
 use file::File;
 use layers::{ComposeLayers, LineOrigins, merge};
 use scalars::Boolean;
@@ -54,8 +56,11 @@ pub struct ComposeOptions {
     pub override_files: Vec<String>,
     /// A final YAML override that is merged last, with the name of the file that contains it.
     pub inline_override: Option<(Arc<str>, YamlNode)>,
-    /// Values for `${VAR}`, which override `.env`. The process environment is never read.
+    /// Values for `${VAR}`, which override those of `source` and of `.env`.
     pub variables: BTreeMap<String, String>,
+    /// Looks up a variable of the process environment. Its value is never used, but it is an error
+    /// if it would change the project.
+    pub exported: Option<fn(&str) -> Option<String>>,
     /// Active profiles. `*` activates all.
     pub profiles: Vec<String>,
     /// The project name. Overrides all other sources.
@@ -83,7 +88,8 @@ fn read_variables(
     path: &str,
     options: &ComposeOptions,
 ) -> Result<BTreeMap<String, String>, Diagnostics> {
-    let outer = options.variables.clone();
+    let mut outer = options.source.variables().clone();
+    outer.extend(options.variables.clone());
     let dotenv = BaseDirectory::from_file(path).resolve(".env");
     if !Path::new(&dotenv).is_file() {
         return Ok(outer);
@@ -92,6 +98,12 @@ fn read_variables(
     let mut variables = values::env_file(&text, &outer)
         .map_err(|(line, message)| Diagnostic::at(Origin::new(&*dotenv, line), message))?;
     variables.extend(outer);
+
+    let mut exported = ExportedVariables::new(options);
+    exported.compare(&text, &variables, (&Origin::new(&*dotenv, 0), None), |text, used| {
+        values::env_file(text, used).ok()
+    });
+    exported.check(&[])?;
     Ok(variables)
 }
 
@@ -102,6 +114,10 @@ pub fn read_text(
     variables: &BTreeMap<String, String>,
     options: &ComposeOptions,
 ) -> Result<ComposeProject, Diagnostics> {
+    let mut exported = ExportedVariables::new(options);
+    if selection::is_default(path, options) {
+        exported.compare_named(selection::COMPOSE_FILE, variables, &Origin::new(path, 0));
+    }
     let files = selection::files(path, variables, options)?;
     // `COMPOSE_FILE` can start with another file.
     let text = &if files[0] == path { text.to_owned() } else { read_file(&files[0], options)? };
@@ -118,6 +134,7 @@ pub fn read_text(
         variables: interpolated,
         source: &options.source,
         problems: &mut problems,
+        exported: &mut exported,
         unset: Vec::new(),
         missing_required: Vec::new(),
         sources: LineOrigins::default(),
@@ -147,6 +164,8 @@ pub fn read_text(
         origins.for_each(|origin| sources.remap(origin));
         variables::explain(problems, &unset, &missing_required)
     })?;
+    exported.compare_project(&project, (&root, &sources), variables);
+    exported.check(&Vec::from_iter(project.inactive.iter().map(|it| it.name.as_str())))?;
     project.warnings = unset.iter().map(variables::UnsetVariable::warning).collect();
     Ok(project)
 }

@@ -18,6 +18,8 @@ pub struct FileSource {
     /// The path substitution, if any, as (original file or directory, path to read instead).
     substitute: Option<(PathBuf, PathBuf)>,
     boundary: Option<Arc<ProjectBoundary>>,
+    /// The variables of the process environment that the project may use.
+    variables: Arc<BTreeMap<String, String>>,
     is_for_real_platform: bool,
     view: ProjectView,
     /// The texts read so far. Clones share this map and `generated`.
@@ -55,6 +57,17 @@ impl FileSource {
             substitutes.fold(boundary, |boundary, (_, replacement)| boundary.allow(replacement));
         self.boundary = Some(Arc::new(boundary));
         self
+    }
+
+    /// Lets the project use these variables of the process environment.
+    #[must_use]
+    pub fn with_variables(self, variables: BTreeMap<String, String>) -> Self {
+        Self { variables: Arc::new(variables), ..self }
+    }
+
+    /// Returns the variables from [`Self::with_variables`].
+    pub fn variables(&self) -> &BTreeMap<String, String> {
+        &self.variables
     }
 
     /// Extends the boundary, if there is one, to these directories.

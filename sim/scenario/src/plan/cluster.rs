@@ -178,7 +178,8 @@ fn plan_compose(
     let Some(context) = context else { return Ok(None) };
     let plans = plan::plan_versions(projects, context)?.into_iter().zip(versions.all());
     let systems = plans.map(|(mut plan, version)| {
-        plan.environment.clone_from(&version.system.environment);
+        plan.environment.clone_from(manifest.source().variables());
+        plan.environment.extend(version.system.environment.clone());
         PlannedSystem::Compose(plan)
     });
     Ok(Some(systems.collect()))
@@ -258,6 +259,7 @@ pub(super) fn project(
         override_files,
         inline_override: over.map(|over| (scenario.file.clone(), over)),
         variables: inherited.chain(system.environment.clone()).collect(),
+        exported: Some(|name| std::env::var(name).ok()),
         profiles: system.profiles.clone(),
         project_name: None,
         source: source.clone(),

@@ -1,9 +1,9 @@
 //! Resolves the environment variables that clients and commands use.
 //!
-//! `system.environment` overrides `.env`, as it does for Compose files, so that the clients and the
-//! system get the same values. The process environment supplies the remaining variables, but only
-//! those that the user allows: a client sends them to the project's own programs. The
-//! containers' variables follow, and last the values that Squall has itself replaced with variables.
+//! `system.environment` overrides the variables of the process environment that the user allows, and
+//! both override `.env`. Compose files have the same order, so that the clients and the system get
+//! the same values. The containers' variables follow, and last the values that Squall has itself
+//! replaced with variables.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,6 @@ pub(super) fn resolve(
     scenario: &mut Scenario,
     directory: &Path,
     source: &FileSource,
-    allowed: &[String],
     containers: &BTreeMap<String, String>,
     problems: &mut FileProblems,
 ) {
@@ -30,18 +29,15 @@ pub(super) fn resolve(
     if is_unused && scenario.secrets.is_empty() {
         return;
     }
-    let Some(mut defined) = problems.take(read_dotenv(&path, source, &scenario.system.environment))
-    else {
-        return;
-    };
-    defined.extend(scenario.system.environment.clone());
+    let outer = outer_variables(scenario, source);
+    let Some(mut defined) = problems.take(read_dotenv(&path, source, &outer)) else { return };
+    defined.extend(outer);
 
     let file = scenario.file.clone();
     let supplied = scenario.supplied.clone();
     let mut lookup = |name: String, first_line: u32| {
         // A test that has no project files is the user's own code.
-        let is_allowed = allowed.contains(&name) || !source.is_confined();
-        let inherited = || std::env::var(&name).ok().filter(|_| is_allowed);
+        let inherited = || std::env::var(&name).ok().filter(|_| !source.is_confined());
         let value = defined.get(&name).cloned().or_else(inherited);
         let value = value.or_else(|| containers.get(&name).cloned());
         let value = value.or_else(|| supplied.get(&name).map(str::to_owned));
@@ -71,17 +67,20 @@ pub(super) fn resolve(
     scenario.supplied.extend(secrets);
 }
 
+/// Returns the variables that override `.env`.
+fn outer_variables(scenario: &Scenario, source: &FileSource) -> BTreeMap<String, String> {
+    source.variables().clone().into_iter().chain(scenario.system.environment.clone()).collect()
+}
+
 impl ScenarioPlan {
     /// Returns the variables of the project in `directory` that a client can use.
     pub fn client_variables(&self, directory: &Path) -> BTreeMap<String, String> {
         let path = dotenv_path(&self.scenario, directory);
-        let overrides = &self.scenario.system.environment;
+        let source = self.permissions.source(directory);
+        let outer = outer_variables(&self.scenario, &source);
         let mut variables = self.cluster.variables();
-        let allowed = self.permissions.variables.iter();
-        variables
-            .extend(allowed.filter_map(|name| Some((name.clone(), std::env::var(name).ok()?))));
-        let dotenv = read_dotenv(&path, &self.permissions.source(directory), overrides);
-        variables.extend(dotenv.unwrap_or_default().into_iter().chain(overrides.clone()));
+        variables.extend(read_dotenv(&path, &source, &outer).unwrap_or_default());
+        variables.extend(outer);
         variables
     }
 }

@@ -14,7 +14,7 @@ use crate::file::{ComposeSelection, Scenario};
 pub struct ProjectPermissions {
     /// Files and directories outside the project.
     pub paths: Vec<PathBuf>,
-    /// Variables of the process environment that clients may send.
+    /// Variables of the process environment that Compose files and clients may use.
     pub variables: Vec<String>,
     /// Whether the project's Dockerfiles must not be built.
     pub forbids_builds: bool,
@@ -29,7 +29,17 @@ pub struct ProjectPermissions {
 impl ProjectPermissions {
     /// Returns the source for the files of the project in `directory`.
     pub fn source(&self, directory: &Path) -> FileSource {
-        FileSource::default().confined(ProjectBoundary::new(directory, &self.paths))
+        self.confine(FileSource::default(), directory)
+    }
+
+    /// Limits `source` to the project in `directory` and to what is permitted.
+    pub fn confine(&self, source: FileSource, directory: &Path) -> FileSource {
+        let variables = self.variables.iter();
+        let variables =
+            variables.filter_map(|name| Some((name.clone(), std::env::var(name).ok()?)));
+        source
+            .confined(ProjectBoundary::new(directory, &self.paths))
+            .with_variables(variables.collect())
     }
 
     /// Returns the source for the files of the project that contains `file`.

@@ -48,6 +48,7 @@ impl Secrets {
             project.services.iter().for_each(|service| collector.scan_service(service));
         }
         let source = manifest.source();
+        collector.add_allowed_variables(source, systems);
         collector.scan_files(source, &scenario.system.environment);
         // The paths of an override are relative to the first Compose file.
         if let (Some(over), SystemManifests::Compose(files), ManifestSource::In(directory, _)) =
@@ -100,6 +101,7 @@ impl Secrets {
         drop(squall_compose::read(&path, &options));
         drop(squall_kubernetes::read(&[path], &options.source));
         let mut collector = SecretCollector::default();
+        collector.add_allowed_variables(source, &[]);
         collector.scan_files(&options.source, &BTreeMap::new());
         Self::new(collector, BTreeSet::new())
     }
@@ -192,6 +194,26 @@ impl SecretCollector {
         self.public_names = public_names;
     }
 
+    /// Records the variables of `--allow-env`. A report must identify the images that ran, so a
+    /// value stays readable if it is an image or its tag or registry, unless the name is secret.
+    fn add_allowed_variables(&mut self, source: &FileSource, systems: &[PlannedSystem]) {
+        let plans = systems.iter().filter_map(PlannedSystem::compose);
+        let services = plans.flat_map(|plan| &plan.services);
+        let images =
+            Vec::from_iter(services.filter_map(|service| service.as_written().image.as_ref()));
+        for (name, value) in source.variables() {
+            let names_image = images.iter().any(|image| {
+                let image = &image.value;
+                image == value
+                    || image.ends_with(&format!(":{value}"))
+                    || image.starts_with(&format!("{value}/"))
+            });
+            if is_secret_name(name) || !names_image {
+                self.add_named(name, value);
+            }
+        }
+    }
+
     fn scan_system(&mut self, system: &PlannedSystem) {
         match system {
             PlannedSystem::Compose(plan) => {
@@ -226,6 +248,7 @@ impl SecretCollector {
             let variables = self.scan_env_file(text);
             self.variables.extend(variables);
         }
+        self.variables.extend(source.variables().clone());
         self.variables.extend(overrides.clone());
         for (path, text) in &files {
             let documents = yaml_documents(path, text);

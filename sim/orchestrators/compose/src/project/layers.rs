@@ -13,6 +13,7 @@ use squall_host::diagnostic::KeyPath;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
 
+use super::exported::ExportedVariables;
 use super::tags::{Layer, remove};
 use super::variables::UnsetVariable;
 
@@ -78,6 +79,7 @@ pub(super) struct ComposeLayers<'a> {
     pub(super) variables: BTreeMap<String, String>,
     pub(super) source: &'a FileSource,
     pub(super) problems: &'a mut FileProblems,
+    pub(super) exported: &'a mut ExportedVariables,
     pub(super) unset: Vec<UnsetVariable>,
     /// The paths of the values whose required variable has no value.
     pub(super) missing_required: Vec<KeyPath>,

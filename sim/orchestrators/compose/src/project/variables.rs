@@ -7,7 +7,7 @@ use squall_yaml::{InvalidValue, YamlNode, YamlValue};
 
 use super::layers::ComposeLayers;
 
-const HELP: &str = "set `NAME=VALUE` in `.env` next to this file, or `environment: {NAME: VALUE}` under `system:` in the scenario";
+const HELP: &str = "set `NAME=VALUE` in `.env` next to this file, or `environment: {NAME: VALUE}` under `system:` in the scenario, or export it and pass `--allow-env NAME`";
 
 /// A reference to a variable that has no value and no default.
 pub(super) struct UnsetVariable {
@@ -36,6 +36,7 @@ impl ComposeLayers<'_> {
             YamlValue::Text(text) => match interpolate(text, &self.variables) {
                 Ok(replaced) => {
                     let _ = self.budget.charge(replaced.text.len().saturating_sub(text.len()));
+                    self.compare_exported(path, line, text);
                     *text = replaced.text;
                     for name in replaced.unset {
                         let origin = self.sources.origin(line);
@@ -71,6 +72,19 @@ impl ComposeLayers<'_> {
             YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => {}
         }
         true
+    }
+
+    fn compare_exported(&mut self, path: &KeyPath, line: u32, text: &str) {
+        let service = match &path.0[..] {
+            [PathSegment::Key(section), PathSegment::Key(name), ..] if section == "services" => {
+                Some(name.as_str())
+            }
+            _ => None,
+        };
+        let place = (&self.sources.origin(line), service);
+        self.exported.compare(text, &self.variables, place, |text, variables| {
+            interpolate(text, variables).ok().map(|it| it.text)
+        });
     }
 }
 
