@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_container::ImageUnavailable;
-use squall_host::{Diagnostic, Mutex};
+use squall_host::Mutex;
 use squall_record::untrusted::printable;
 use squall_scenario::{ImageLookup, ProjectPermissions};
 use squall_testbed::Frontend;
@@ -22,14 +22,12 @@ const OBTAIN: ChildSettings = ChildSettings {
     captures_output: false,
 };
 
-/// Returns the lookup. Fails if `SQUALL_PULL` is invalid.
-pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup, Diagnostic> {
-    permissions.pull = images::pull_policy_from_env()?;
+pub(crate) fn lookup(permissions: ProjectPermissions) -> ImageLookup {
     let is_replay = std::env::var_os(seeds::TRACE).is_some();
     let mode = if is_replay { PullMode::MissingOnly } else { PullMode::Enabled };
     let obtain = images::lookup(permissions, mode, Arc::new(Stderr));
     let obtained = Mutex::new(BTreeMap::new());
-    Ok(ImageLookup::new(move |archives, image| {
+    ImageLookup::new(move |archives, image| {
         // Unpacking preserves the owners of files only in a user namespace, which a multi-threaded
         // process cannot enter.
         let in_child = || {
@@ -50,7 +48,7 @@ pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup,
         let mut obtained = obtained.lock();
         let entry = obtained.entry(format!("{archives:?} {image:?}")).or_insert_with(locked);
         entry.clone().map(|(found, _lock)| found)
-    }))
+    })
 }
 
 /// Bypasses the output capture of the test harness, whose buffer is lost with a child process.

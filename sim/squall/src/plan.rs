@@ -47,9 +47,11 @@ impl Test {
             programs.add(name, squall_platform_simulated::user_program(loader.clone()));
         }
         programs.permissions = self.permissions.clone();
+        programs.permissions.pull =
+            squall_testbed::images::pull_policy_from_env().map_err(Diagnostics::from)?;
         programs.invariants = self.invariants.clone();
         programs.view.get_or_insert_default();
-        let lookup = images::lookup(self.permissions.clone()).map_err(Diagnostics::from)?;
+        let lookup = images::lookup(programs.permissions.clone());
         let shared = cases.images.entry(format!("{:?}", self.permissions)).or_insert(lookup);
         programs.images = Some(shared.clone());
         Ok(programs)

@@ -20,7 +20,7 @@ use squall_host::{Diagnostics, Origin};
 use squall_record::RunRecord;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
-use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed, images, real_registry};
+use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed, real_registry};
 
 use crate::cores::Permit;
 use crate::images::Stderr;
@@ -115,8 +115,7 @@ impl Test {
         simulated: &ProgramRegistry,
         directory: &Path,
     ) -> Result<ScenarioPlan, Diagnostics> {
-        let mut programs = real_registry(simulated);
-        programs.permissions.pull = images::pull_policy_from_env()?;
+        let programs = real_registry(simulated);
         if self.directory.is_none() {
             scenario.system.manifests =
                 SystemManifests::Compose(vec![compose::FILE.to_owned().into()]);
