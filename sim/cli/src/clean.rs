@@ -11,12 +11,10 @@ use squall_testbed::images;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr, setup_error};
 
 pub(crate) fn clean(context: Option<&str>) -> CommandResult {
-    let cluster = ClusterContext::choose(context);
-    if context.is_none() && cluster.is_err() {
-        // Without a local cluster, only Docker can have leftovers.
-        return print_reports([clean_docker()]);
-    }
-    let context = cluster.map_err(bad_input)?;
+    let context = match ClusterContext::choose(context) {
+        Ok(context) => context,
+        Err(why) => return print_reports([clean_docker(), Err(why)]),
+    };
     let name = context.name();
     let runs = squall_platform_kubernetes::clean(&context);
     let runs = runs.map_err(|error| format!("{name}: {error}"));
@@ -36,16 +34,18 @@ fn clean_docker() -> Result<squall_platform_common::CleanupReport, String> {
 fn print_reports<const N: usize>(
     platforms: [Result<squall_platform_common::CleanupReport, String>; N],
 ) -> CommandResult {
-    let has_platform = platforms.iter().any(Result::is_ok);
+    if platforms.iter().all(Result::is_err) {
+        let reasons = Vec::from_iter(platforms.into_iter().filter_map(Result::err));
+        return Err(bad_input(reasons.join("\n")));
+    }
     let mut is_clean = true;
     for platform in platforms {
         let report = match platform {
             Ok(report) => report,
-            Err(why) if has_platform => {
+            Err(why) => {
                 print_stderr(format_args!("note: skipped: {why}"));
                 continue;
             }
-            Err(why) => return Err(bad_input(why)),
         };
         is_clean &= report.removed.is_empty();
         for resource in report.removed {

@@ -21,7 +21,7 @@
 //! | `terminal` | the limits and the progress output of a testbed |
 //! | `manual` | `squall completions`, `squall man` |
 //! | `options` | options shared by several commands |
-//! | `permissions` | `--allow-path`, `--allow-env`, `--no-build`, `--pull` |
+//! | `permissions` | `--allow-path`, `--allow-env`, `--allow-external`, `--no-build`, `--pull` |
 //! | `interrupt` | termination signals |
 //! | `output` | `--verbose`, `--quiet`, JSON output, the terminal width |
 //! | `text_stdout` | escapes text on stdout |

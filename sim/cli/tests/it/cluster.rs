@@ -60,6 +60,7 @@ fn context_named_after_squall_is_not_assumed_to_be_local() {
     let cluster = Cluster::new("cluster-context", "squall-production");
     let text = combined(&cluster.squall("run s.yaml --on kubernetes"));
     assert_contains(&text, &["pass `--context squall-production`"]);
+    assert_contains(&combined(&cluster.squall("clean")), &["`--context squall-production`"]);
 }
 
 #[test]
