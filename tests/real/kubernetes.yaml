@@ -1,6 +1,7 @@
 scenario: every fault of a cluster
 description: >
-  Injects every fault that Kubernetes supports and checks its effect: `squall run tests/real/kubernetes.yaml --on kubernetes`.
+  Injects every fault that Kubernetes supports and checks its effect:
+  `squall run tests/real/kubernetes.yaml --on kubernetes --context squall`.
   The nodes are `node-1` and `node-2`, and the control plane is on neither of them. If the nodes are remote or you are
   not root, Squall injects faults from helper pods: use the variant `remote`, which omits faults that need local access.
 

@@ -20,7 +20,7 @@
 //! | `forward` | `kubectl port-forward` for clients that connect to `localhost` |
 //! | `nodes` | access to pod processes, locally or through a helper pod on each node |
 //! | `processes` | the local processes of pods and nodes |
-//! | `cordon` | cordons nodes, and lifts only the run's own cordons |
+//! | `cordon` | cordons and drains nodes, and lifts only the run's own cordons |
 //! | `power` | power loss of nodes |
 //! | `links` | faults on and between pods |
 //! | [`clean`](mod@clean) | finds and removes labelled objects |

@@ -377,20 +377,14 @@ impl ClusterPlatform {
         was_sent.then_some(()).ok_or_else(|| format!("{target} has no running container"))
     }
 
-    /// Evicts the run's pods from a cordoned node. It never returns while a budget forbids that, so it has no
-    /// timeout and does not take the command lock.
-    async fn drain(&self, node: &str) -> Result<(), String> {
-        let own = format!("--pod-selector={LABEL}={}", self.system().owner);
-        let args =
-            ["drain", &own, "--ignore-daemonsets", "--delete-emptydir-data", "--force", node];
-        let output = self.system().kubectl.spawn(args, "")?.wait_async().await?;
-        match output.into_text() {
-            // `kubectl` does not retry this rejection.
-            Err(error) if error.reason.contains("more than one PodDisruptionBudget") => {
-                std::future::pending().await
-            }
-            result => result.map(drop).map_err(|error| error.reason),
-        }
+    /// Cordons a node and evicts the run's pods from it.
+    async fn drain(self, node: String) -> Result<(), String> {
+        let guard = self.0.command_lock.lock().await;
+        let ClusterSystem { kubectl, owner, .. } = self.system();
+        let eviction = cordon::start_drain(kubectl, owner, &node).await?;
+        // A budget can delay the eviction indefinitely.
+        drop(guard);
+        eviction.await
     }
 
     /// Waits until a workload is rolled out, complete or ready, depending on its kind.
@@ -745,15 +739,7 @@ impl SystemUnderTest for ClusterPlatform {
         match verb {
             KubectlVerb::DeletePod => Box::pin(self.clone().delete(target, None)),
             KubectlVerb::RolloutRestart => self.command(&target, "rollout restart {}"),
-            KubectlVerb::Drain => {
-                let platform = self.clone();
-                let node = target.clone();
-                let closed = set_cordon(true);
-                Box::pin(async move {
-                    closed.await?;
-                    platform.drain(&node).await
-                })
-            }
+            KubectlVerb::Drain => Box::pin(self.clone().drain(target)),
             KubectlVerb::Cordon => set_cordon(true),
             KubectlVerb::Uncordon => set_cordon(false),
         }

@@ -216,19 +216,19 @@ async fn prepare_storage(
     allowed: &[String],
 ) -> Result<Option<String>, Error> {
     let cluster_default = storage::default_class(&kubectl.get("storageclasses").await?);
-    let own_default = versions.iter().find_map(|(_, objects)| objects.default_class());
+    let values = versions.iter().map(|(_, it)| it.all().into_iter().map(|it| it.1).collect());
+    let candidates = &versions[..storage::versions_with_default(&Vec::from_iter(values))];
+    let own_default = candidates.iter().rev().find_map(|(_, objects)| objects.default_class());
     let provisioned = match (&own_default, &cluster_default) {
         (None, None) => claims::create_class(kubectl, owner).await?,
         _ => None,
     };
 
     let volumes = kubectl.get("persistentvolumes").await?;
-    let cluster_default = cluster_default.unwrap_or_default();
+    let class = own_default.or(provisioned.clone()).or(cluster_default).unwrap_or_default();
     for (_, objects) in versions {
-        if let Some(class) = own_default.as_ref().or(provisioned.as_ref()) {
-            objects.set_default_class(class);
-        }
-        let errors = objects.existing_storage(&volumes, &cluster_default, allowed);
+        objects.set_default_class(&class);
+        let errors = objects.existing_storage(&volumes, &class, allowed);
         Diagnostics::check(errors).map_err(Error::Unsupported)?;
     }
     Ok(provisioned)

@@ -9,6 +9,26 @@ use crate::objects::POD_SPECS;
 /// The annotation that marks the default StorageClass.
 const IS_DEFAULT: &str = "/metadata/annotations/storageclass.kubernetes.io~1is-default-class";
 
+/// The annotation of a claim or a volume that takes precedence over its `storageClassName`.
+const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+
+/// The `parameters` of a StorageClass that only describe a new disk, in lower case. Each provisioner has
+/// its own names for a server, a share or a path, so any other parameter may be one.
+const DISK_PARAMETERS: [&str; 12] = [
+    "cachingmode",
+    "csi.storage.k8s.io/fstype",
+    "encrypted",
+    "fstype",
+    "iops",
+    "iopspergb",
+    "kind",
+    "replication-type",
+    "skuname",
+    "storageaccounttype",
+    "throughput",
+    "type",
+];
+
 /// The keys of a pod's volume that refer to nothing outside its namespace.
 const PRIVATE: [&str; 7] = [
     "name",
@@ -31,7 +51,7 @@ pub(crate) struct ExistingStorage {
 }
 
 /// Returns the existing storage that `object` could use. `volumes` are the cluster's PersistentVolumes,
-/// and `default_class` is its default StorageClass.
+/// and `default_class` is the class of the claims that name none.
 pub(crate) fn existing(
     object: &Value,
     volumes: &[Value],
@@ -44,6 +64,17 @@ pub(crate) fn existing(
     };
     if object["kind"] == "PersistentVolume" {
         add("/spec", name(object), "it refers to existing storage".to_owned());
+    }
+    if object["kind"] == "StorageClass"
+        && let Some(parameters) = object["parameters"].as_object()
+        && let Some(key) =
+            parameters.keys().find(|key| !DISK_PARAMETERS.contains(&&*key.to_lowercase()))
+    {
+        add(
+            "/parameters",
+            name(object),
+            format!("its parameter `{key}` may select existing storage"),
+        );
     }
 
     for (pointer, volume) in
@@ -61,7 +92,7 @@ pub(crate) fn existing(
         for volume in volumes.iter().filter(|it| can_bind(object, claim, it, default_class)) {
             let name = name(volume);
             add(
-                &pointer,
+                &format!("{pointer}/spec"),
                 name,
                 format!("its claim could bind the existing PersistentVolume `{name}`"),
             );
@@ -80,13 +111,26 @@ fn can_bind(object: &Value, claim: &Value, volume: &Value, default_class: &str) 
     if !reserved.is_null() {
         return reserved["namespace"] == object["metadata"]["namespace"];
     }
-    match claim["volumeName"].as_str().filter(|it| !it.is_empty()) {
+    match claim["spec"]["volumeName"].as_str().filter(|it| !it.is_empty()) {
         Some(wanted) => wanted == name(volume),
-        None => {
-            let class = claim["storageClassName"].as_str().unwrap_or(default_class);
-            class == volume["spec"]["storageClassName"].as_str().unwrap_or_default()
-        }
+        None => class_of(claim).unwrap_or(default_class) == class_of(volume).unwrap_or_default(),
     }
+}
+
+/// Returns the class that a claim or a volume names.
+fn class_of(object: &Value) -> Option<&str> {
+    object["metadata"]["annotations"][CLASS]
+        .as_str()
+        .or(object["spec"]["storageClassName"].as_str())
+}
+
+/// Returns the number of versions whose default StorageClass can apply: those up to the first that
+/// needs one. A later one cannot, because the class of a claim is immutable.
+pub(crate) fn versions_with_default(versions: &[Vec<Value>]) -> usize {
+    let needs_default = |object: &Value| {
+        claims(object).iter().filter_map(|it| object.pointer(it)).any(|it| class_of(it).is_none())
+    };
+    versions.iter().position(|objects| objects.iter().any(needs_default)).map_or(0, |it| it + 1)
 }
 
 /// Returns the name of the default StorageClass among `objects`.
@@ -103,23 +147,23 @@ pub(crate) fn set_default_class(object: &mut Value, class: &str) {
     }
     for pointer in claims(object) {
         if let Some(claim) = object.pointer_mut(&pointer)
-            && claim["storageClassName"].is_null()
+            && class_of(claim).is_none()
         {
-            claim["storageClassName"] = class.into();
+            claim["spec"]["storageClassName"] = class.into();
         }
     }
 }
 
-/// Returns the JSON pointers to the claim specs in an object.
+/// Returns the JSON pointers to the claims in an object.
 fn claims(object: &Value) -> Vec<String> {
     let mut claims = Vec::new();
     if object["kind"] == "PersistentVolumeClaim" {
-        claims.push("/spec".to_owned());
+        claims.push(String::new());
     }
     for (pointer, _) in items(object, "/spec/volumeClaimTemplates") {
-        claims.push(format!("{pointer}/spec"));
+        claims.push(pointer);
     }
-    claims.retain(|pointer| object.pointer(pointer).is_some_and(Value::is_object));
+    claims.retain(|pointer| object.pointer(pointer).is_some_and(|it| it["spec"].is_object()));
     claims
 }
 
@@ -199,5 +243,35 @@ mod tests {
         let mut object = set(json!({}));
         set_default_class(&mut object, "own");
         assert_eq!(object, set(json!({"storageClassName": "own"})));
+    }
+
+    #[test]
+    fn class_annotation_takes_precedence() {
+        let object = |kind: &str, annotation: Option<&str>, field: &str| {
+            let metadata = json!({"name": "a", "annotations": {CLASS: annotation}});
+            json!({"kind": kind, "metadata": metadata, "spec": {"storageClassName": field}})
+        };
+        let claim = |annotation, field| object("PersistentVolumeClaim", annotation, field);
+        let volume = |annotation, field| [object("PersistentVolume", annotation, field)];
+        assert_eq!(names(&claim(Some("slow"), "fast"), &volume(None, "slow")), ["a"]);
+        assert_eq!(names(&claim(None, "slow"), &volume(Some("slow"), "fast")), ["a"]);
+        assert!(names(&claim(Some("slow"), "fast"), &volume(None, "fast")).is_empty());
+    }
+
+    #[test]
+    fn class_with_a_server_or_a_path_is_existing_storage() {
+        let class = |parameters| json!({"kind": "StorageClass", "metadata": {"name": "a"}, "parameters": parameters});
+        for key in ["server", "share", "nodePath", "fileSystemId"] {
+            assert_eq!(names(&class(json!({"type": "a", key: "b"})), &[]), ["a"]);
+        }
+        assert!(names(&class(json!({"type": "gp3", "fsType": "ext4"})), &[]).is_empty());
+    }
+
+    #[test]
+    fn default_class_of_a_later_version_does_not_apply_to_earlier_claims() {
+        let claim = |spec| vec![json!({"kind": "PersistentVolumeClaim", "spec": spec})];
+        let [default, named] = [json!({}), json!({"storageClassName": "a"})].map(claim);
+        assert_eq!(versions_with_default(&[default.clone(), default.clone()]), 1);
+        assert_eq!(versions_with_default(&[named, default.clone(), default]), 2);
     }
 }

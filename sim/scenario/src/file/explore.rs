@@ -110,7 +110,7 @@ impl ExploreBudget {
 
 impl Scenario {
     /// Removes the faults of Kubernetes nodes from each budget whose `faults` does not list them. On a real cluster,
-    /// they would also affect unrelated pods. Returns true if a budget could have generated one.
+    /// they close a node to unrelated pods, or stop those on it. Returns true if a budget could have generated one.
     pub fn exclude_implicit_node_faults(&mut self) -> bool {
         if !matches!(self.system.manifests, SystemManifests::Kubernetes(_)) {
             return false;
