@@ -92,7 +92,11 @@ impl RealPlatform {
     ) -> Result<RunRecord, PlatformError> {
         match *self {
             #[cfg(feature = "docker")]
-            Self::Docker => docker::run(plan, options, progress).map_err(convert!(docker, plan)),
+            Self::Docker => {
+                Self::build_on_docker(plan)
+                    .map_err(|error| PlatformError::Unavailable(plan.secrets.masked(&error)))?;
+                docker::run(plan, options, progress).map_err(convert!(docker, plan))
+            }
             #[cfg(feature = "kubernetes")]
             Self::Kubernetes(ref context) => {
                 let result = kubernetes::run(plan, context, options, progress);

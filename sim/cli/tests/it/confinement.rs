@@ -104,7 +104,6 @@ fn compose_paths_outside_the_project_are_rejected() {
         ("volumes: ['./.git:/h']", ""),
         (&absolute, ""),
         ("volumes: [{type: bind, source: keys, target: /h}]", "volumes: {keys: {}}"),
-        ("volumes: ['v:/h']", "volumes: {v: {driver_opts: {o: bind, device: ./keys}}}"),
         ("env_file: ../../.ssh/id", ""),
         ("env_file: [{path: keys/id, required: false}]", ""),
         ("label_file: keys/id", ""),

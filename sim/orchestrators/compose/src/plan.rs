@@ -84,6 +84,8 @@ pub struct ServicePlan {
     pub names: Vec<String>,
     address: Option<WithOrigin<Ipv4Addr>>,
     pub implementation: ContainerImplementation,
+    /// The image that the service is deployed with, whether or not the simulation runs it.
+    pub wanted_image: images::WantedImage,
     /// Whether the service is a job whose command is skipped.
     is_skipped_job: bool,
     /// The emulator of the service's program, whether or not it is used.

@@ -1,9 +1,9 @@
 //! Finds and removes the resources that runs have created.
 //!
 //! A run labels everything that it creates and removes it at the end. The leftovers of a killed run
-//! are removed by the next run or by `squall clean`. Unlabelled resources, unmarked directories and
-//! those of active runs are never touched. A run is active if its directory is locked or, as seen from other machines,
-//! if it has a recent heartbeat.
+//! are removed by the next run or by `squall clean`. A cleanup never removes an unlabelled resource,
+//! an unmarked directory, or anything that belongs to an active run. A run is active if its directory
+//! is locked or, as seen from other machines, if it has a recent heartbeat.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;

@@ -20,7 +20,7 @@
 //! | [`clean`](mod@clean) | finds and removes labelled resources |
 //! | `heartbeat` | protects an active run's resources from cleanup |
 //!
-//! Out of scope: image management. Docker pulls or builds images as usual, and they are not
+//! Out of scope: image management. The caller builds images, Docker pulls the others, and none are
 //! removed.
 // This crate runs outside the simulation and uses real sockets, processes and clocks.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]

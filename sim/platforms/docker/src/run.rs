@@ -52,7 +52,8 @@ pub fn check(plan: &ScenarioPlan) -> Result<(), Diagnostics> {
 
 /// Runs a plan on Docker: starts its Compose files as a separate project, runs the scenario, and
 /// removes everything, even if interrupted. The plan must come from a
-/// [`ProgramRegistry`](squall_scenario::ProgramRegistry) for real platforms.
+/// [`ProgramRegistry`](squall_scenario::ProgramRegistry) for real platforms. Unless it forbids
+/// builds, the daemon must have the planned tags of the images that the project builds.
 ///
 /// # Errors
 /// Unsupported steps are reported before anything starts.
@@ -86,8 +87,8 @@ async fn run_with_cleanup(
     let result = unless_interrupted(async {
         let stack = stack::ComposeStack::prepare(&docker, plan, &owner).await?;
         let stack = prepared.insert(Arc::new(stack));
-        // Images are pulled and built before the clock starts.
-        stack.create(!plan.permissions.forbids_builds).await?;
+        // Images are pulled before the clock starts.
+        stack.create().await?;
         let begin = |run: &RunStart| {
             stack.notes.iter().for_each(|note| run.journal.add_note(note.clone()));
             let services =
@@ -102,7 +103,9 @@ async fn run_with_cleanup(
                 options.seed,
             )
         };
-        Ok::<_, Error>(run_plan(plan, options, progress, PlatformKind::Docker, begin).await)
+        let mut record = run_plan(plan, options, progress, PlatformKind::Docker, begin).await;
+        record.origin.containers.clone_from(&stack.not_rebuilt);
+        Ok::<_, Error>(record)
     });
     let result = result.await?;
 

@@ -7,8 +7,8 @@
 //! | module | contents |
 //! |---|---|
 //! | `external` | replaces the volumes and networks that exist outside the run, and rejects other containers |
-//! | `binds` | replaces writable bind mounts with copies |
-//! | `builds` | gives built images Squall's names |
+//! | `binds` | replaces the bind mounts that could change the project with copies |
+//! | `builds` | replaces `build` sections with their images |
 //! | `versions` | deploys other versions |
 //!
 //! Compose runs as a subprocess. Its output is shown if it fails.
@@ -27,12 +27,14 @@ use std::process::Command;
 
 use bollard::Docker;
 use bollard::models::ContainerInspectResponse;
+use bollard::query_parameters::InspectImageOptions;
 use serde_json::{Value, json};
 use squall_compose as files;
 use squall_compose::plan::ComposePlan;
 use squall_container::FileSource;
 use squall_host::Mutex;
 use squall_platform_common::{LABEL, RunOwner};
+use squall_record::ContainerInfo;
 use squall_scenario::{ImageReplacement, PlannedSystem, Scenario, ScenarioPlan};
 use squall_subprocess::{Probe, Subprocess};
 
@@ -42,7 +44,6 @@ use crate::disks::LoopDisk;
 use crate::preflight;
 use crate::sdk::SdkMounts;
 use binds::BindCopies;
-use builds::BUILT;
 
 /// A Compose project that can be started and removed.
 #[derive(Debug)]
@@ -56,6 +57,8 @@ pub(crate) struct ComposeStack {
     binds: BindCopies,
     /// How the run differs from the Compose files.
     pub(crate) notes: BTreeSet<String>,
+    /// The services that run an existing image, although the project builds it.
+    pub(crate) not_rebuilt: Vec<ContainerInfo>,
     /// The contents of `file`.
     current: Mutex<Value>,
     /// The Compose files of the versions that the steps deploy.
@@ -81,13 +84,28 @@ pub enum StackError {
     CommandFailed { command: String, output: String },
     #[error("{}", path.display())]
     File { path: PathBuf, source: io::Error },
-    /// A writable bind mount is too large to copy.
+    /// A bind mount is too large to copy.
     #[error(
-        "{}: containers write to this directory, so the run needs its own copy, but the \
+        "{}: mounting this directory could change it, so the run needs its own copy, but the \
          directory is too large to copy",
         path.display()
     )]
     TooLarge { path: PathBuf },
+    #[error(
+        "cannot access {}, which `{service}` mounts ({reason}); correct the path or its permissions",
+        path.display()
+    )]
+    Inaccessible { service: String, path: PathBuf, reason: io::Error },
+    /// The daemon lacks an image that the project builds.
+    #[error(
+        "Docker has no image {image} for `{service}`{}",
+        if *is_rebuilt {
+            " after its build; set `DOCKER_HOST` to the daemon that the `docker` command uses"
+        } else {
+            "; run without `--no-build` to build it"
+        }
+    )]
+    NoImage { service: String, image: String, is_rebuilt: bool },
     /// A step fills the disk of a service that has no volume.
     #[error(
         "cannot fill the disk of `{service}`: the service has no volume in the Compose file, \
@@ -107,7 +125,7 @@ pub enum StackError {
          as a service, or pass `--allow-external {name}` to use and modify the existing container"
     )]
     ForeignContainer { service: String, key: &'static str, name: String },
-    /// The daemon failed while checking container names.
+    /// The daemon failed while checking container names or images.
     #[error("Docker request failed")]
     Daemon(#[from] bollard::errors::Error),
     #[error("cannot create a loop device: {0}")]
@@ -147,6 +165,7 @@ impl ComposeStack {
             directory,
             _lock: lock,
             notes: BTreeSet::new(),
+            not_rebuilt: Vec::new(),
             current: Mutex::default(),
             versions: Vec::new(),
             replicas: Mutex::default(),
@@ -187,32 +206,43 @@ impl ComposeStack {
         owner: &RunOwner,
     ) -> Result<Value, StackError> {
         let plan = plans[plans.len() - 1];
-        let source = scenario_plan.permissions.source(&scenario_plan.inputs.directory);
-        let mut root = self.merge_files(&scenario_plan.scenario, plan, &source).await?;
+        let ScenarioPlan { scenario, permissions, image_replacements, .. } = scenario_plan;
+        let source = permissions.source(&scenario_plan.inputs.directory);
+        let mut root = self.merge_files(scenario, plan, &source, &permissions.external).await?;
 
         let has_versions = !scenario_plan.versions.is_empty();
         if has_versions {
-            self.reuse_unchanged_sources(&mut root, plans)?;
+            versions::reuse_unchanged_sources(&mut root, plans);
         }
-        let permissions = &scenario_plan.permissions;
-        let built = builds::rename(&mut root, &plan.project);
         self.adapt(&mut root, plan, owner, &permissions.external)?;
         if let Some(policy) = permissions.pull {
-            let is_built = |service: &Value| image(service).is_some_and(|it| it.starts_with(BUILT));
-            for (_, service) in entries(&mut root, "services").filter(|(_, it)| !is_built(it)) {
+            for (_, service) in entries(&mut root, "services") {
                 service["pull_policy"] = policy.as_str().into();
             }
         }
-        for replacement in &scenario_plan.image_replacements {
+
+        let is_replaced = |name: &str| image_replacements.iter().any(|it| it.unit == name);
+        let exists = async |image: &str| match docker
+            .inspect_image(image, None::<InspectImageOptions>)
+            .await
+        {
+            Ok(_) => Ok(true),
+            Err(error) if is_gone(&error) => Ok(false),
+            Err(error) => Err(StackError::from(error)),
+        };
+        let is_rebuilt = !permissions.forbids_builds;
+        for info in builds::use_images(&mut root, plan, is_rebuilt, is_replaced, exists).await? {
+            if !self.not_rebuilt.contains(&info) {
+                self.not_rebuilt.push(info);
+            }
+        }
+        for replacement in image_replacements {
             replace_image(&mut root["services"][&replacement.unit], replacement);
         }
         check_container_names(docker, &mut root).await?;
 
         if has_versions {
-            self.obtain_images(docker, &mut root, plans.len(), !permissions.forbids_builds).await?;
-        }
-        if permissions.forbids_builds {
-            self.notes.extend(builds::use_existing(docker, &mut root, &built).await);
+            self.obtain_images(docker, &mut root, plan).await?;
         }
         Ok(root)
     }
@@ -228,6 +258,7 @@ impl ComposeStack {
         scenario: &Scenario,
         plan: &ComposePlan,
         source: &FileSource,
+        allowed: &[String],
     ) -> Result<Value, StackError> {
         let system = &scenario.system;
         let paths = &plan.files;
@@ -254,10 +285,12 @@ impl ComposeStack {
         let text = self.run(command, "config").await?;
         let root = squall_yaml::parse("compose.yaml", &text);
         let root = root.map_err(|error| StackError::Unreadable(error.to_string()))?;
-        let is_planned = |name: &str, _: &str| plan.services.iter().any(|it| it.name == name);
-        files::check_merged_paths(&paths[0], &root, source, is_planned)
+        let merged = Value::from(&root);
+        let is_planned = |name: &str| plan.services.iter().any(|it| it.name == name);
+        let is_real = |volume: &str| external::is_volume_kept(&merged, volume, allowed);
+        files::check_merged_paths(&paths[0], &root, source, is_planned, is_real)
             .map_err(StackError::OutsideProject)?;
-        Ok(Value::from(&root))
+        Ok(merged)
     }
 
     /// Adapts the merged Compose file to this run. It may use the `allowed` external resources.
@@ -279,7 +312,7 @@ impl ComposeStack {
             }
         }
 
-        external::resolve_containers(root, &plan.project, allowed)?;
+        external::resolve_containers(root, plan, allowed)?;
         self.notes.extend(external::substitute(root, allowed));
         self.binds.redirect(root)?;
         self.rename_networks_in_labels(root);
@@ -353,11 +386,9 @@ impl ComposeStack {
         self.run_up(&["--detach"], &[]).await
     }
 
-    /// Pulls images, builds those with `build:` from the current sources if `builds` is true, and
-    /// creates the containers without starting them.
-    pub(crate) async fn create(&self, builds: bool) -> Result<(), StackError> {
-        let build = if builds { "--build" } else { "--no-build" };
-        self.run_up(&["--no-start", build], &[]).await
+    /// Pulls images, and creates the containers without starting them.
+    pub(crate) async fn create(&self) -> Result<(), StackError> {
+        self.run_up(&["--no-start"], &[]).await
     }
 
     /// Scales a service to `replicas` containers.
@@ -443,7 +474,7 @@ fn program() -> Result<Vec<&'static str>, StackError> {
 }
 
 fn replace_image(service: &mut Value, replacement: &ImageReplacement) {
-    retain(Some(service), |key| !["build", "command", "pull_policy"].contains(&key));
+    retain(Some(service), |key| !["command", "pull_policy"].contains(&key));
     service["image"] = replacement.image.as_str().into();
     let escape = |word: &String| Value::from(word.replace('$', "$$"));
     service["entrypoint"] = replacement.command.iter().map(escape).collect();
@@ -578,9 +609,8 @@ volumes: {data: {name: precious}, orders: {external: true, name: orders}}
         Value::from(&squall_yaml::parse("x", text).unwrap())
     }
 
-    /// Returns a plan with all services except `cache`.
-    fn plan() -> ComposePlan {
-        let text = "services: {api: {image: a}, db: {image: b}, other: {image: b}}";
+    /// Plans a Compose file as the project `shop`.
+    pub(super) fn plan(text: &str) -> ComposePlan {
         let options =
             ComposeOptions { project_name: Some("shop".to_owned()), ..ComposeOptions::default() };
         let project = files::read_text("x", text, &Default::default(), &options).unwrap();
@@ -604,6 +634,7 @@ volumes: {data: {name: precious}, orders: {external: true, name: orders}}
             _lock: File::open(directory).unwrap(),
             binds: BindCopies::new(directory),
             notes: BTreeSet::new(),
+            not_rebuilt: Vec::new(),
             current: Mutex::default(),
             versions: Vec::new(),
             initial_replicas: BTreeMap::new(),
@@ -612,7 +643,8 @@ volumes: {data: {name: precious}, orders: {external: true, name: orders}}
             sdk: None,
         };
         let mut root = parse(&FILES.replace("SOURCE", &source.path().display().to_string()));
-        stack.adapt(&mut root, &plan(), &owner, &["shared".to_owned()]).unwrap();
+        let without_cache = plan("services: {api: {image: a}, db: {image: b}, other: {image: b}}");
+        stack.adapt(&mut root, &without_cache, &owner, &["shared".to_owned()]).unwrap();
 
         let at = |path: &str| path.split('/').try_fold(&root, |node, key| node.get(key));
         assert!(at("name").is_none(), "the project has our name");

@@ -213,6 +213,7 @@ impl ServicePlanner<'_> {
         ServicePlan {
             definition,
             revision: 0,
+            wanted_image: super::build::wanted_image(self.project, service),
             networks: service.networks.iter().map(|one| one.value.network.clone()).collect(),
             names: names.cloned().collect(),
             address: first.and_then(|one| Some(one.with(one.value.address?))),

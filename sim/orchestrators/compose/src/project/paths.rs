@@ -94,16 +94,18 @@ pub(super) fn is_inherited(name: &str) -> bool {
 }
 
 /// Checks the paths in the output of `docker compose config` for `file`, which can differ from
-/// Squall's reading of the file. `is_checked` selects paths by service name and key.
+/// Squall's reading of the file. `is_checked` selects the services, and `uses_options` the volumes
+/// whose `driver_opts` take effect.
 pub fn check_merged_paths(
     file: &str,
     merged: &YamlNode,
     source: &FileSource,
-    is_checked: impl Fn(&str, &str) -> bool,
+    is_checked: impl Fn(&str) -> bool,
+    uses_options: impl Fn(&str) -> bool,
 ) -> Result<(), Diagnostics> {
     let source = source.clone().for_real_platform();
-    let outside = outside_paths(file, merged, &source).into_iter();
-    let outside = outside.filter(|path| is_checked(&path.service, path.key));
+    let outside = find_outside(file, merged, &source, &uses_options).into_iter();
+    let outside = outside.filter(|path| is_checked(&path.service));
     let errors = outside.map(|path| Diagnostic::at(Origin::new(file, 0), path.message));
     Diagnostics::check(errors.collect())
 }
@@ -119,9 +121,19 @@ pub(super) struct OutsidePath {
 /// Returns the paths that are outside the project. The simulation tolerates system paths, which it
 /// does not mount, and missing paths.
 pub(super) fn outside_paths(file: &str, root: &YamlNode, source: &FileSource) -> Vec<OutsidePath> {
+    // Only Docker uses `driver_opts`, and calls `check_merged_paths` for them.
+    find_outside(file, root, source, &|_| false)
+}
+
+fn find_outside(
+    file: &str,
+    root: &YamlNode,
+    source: &FileSource,
+    uses_options: &dyn Fn(&str) -> bool,
+) -> Vec<OutsidePath> {
     let mut outside = Vec::new();
     for (service, keys) in entries(root.get("services")) {
-        for (key, line, path) in named_paths(root, keys) {
+        for (key, line, path) in named_paths(root, keys, uses_options) {
             let is_tolerated = |local: &PathBuf| match source.is_for_real_platform() {
                 true => key == "volumes" && TIME_ZONE.contains(&path.as_str()),
                 false if key == "devices" || key == "volumes" && is_system_path(&path) => true,
@@ -156,7 +168,11 @@ fn local_paths(file: &str, path: &str) -> [PathBuf; 2] {
 
 /// Returns the key, line and text of each local path that a service uses. URLs are included,
 /// because as relative paths they are inside the project.
-fn named_paths(root: &YamlNode, service: &YamlNode) -> Vec<(&'static str, u32, String)> {
+fn named_paths(
+    root: &YamlNode,
+    service: &YamlNode,
+    uses_options: &dyn Fn(&str) -> bool,
+) -> Vec<(&'static str, u32, String)> {
     let mut paths = Vec::new();
     let mut add = |key, line, path: &str| paths.push((key, line, path.to_owned()));
     for key in ["env_file", "label_file"] {
@@ -175,7 +191,8 @@ fn named_paths(root: &YamlNode, service: &YamlNode) -> Vec<(&'static str, u32, S
             if is_bind || volume.is_none() {
                 add(key, item.line, source);
             }
-            let options = volume.and_then(|volume| volume.get("driver_opts"));
+            let options =
+                volume.filter(|_| uses_options(source)).and_then(|it| it.get("driver_opts"));
             options.into_iter().flat_map(volume_paths).for_each(|path| add(key, item.line, path));
         }
     }

@@ -106,12 +106,10 @@ fn find_service(
 ) -> Option<String> {
     let container = reference.value.strip_prefix("container:");
     let name = container.or(reference.value.strip_prefix("service:")).unwrap_or(&reference.value);
-    let found =
-        project.services.iter().find(|service| match (container, &service.container_name) {
-            (None, _) => service.name == name,
-            (Some(_), Some(other)) => other.value == name,
-            (Some(_), None) => format!("{}-{}-1", project.name, service.name) == name,
-        });
+    let found = project.services.iter().find(|service| match container {
+        Some(_) => service.has_container(&project.name, name),
+        None => service.name == name,
+    });
     let found = found.map(|service| service.name.clone());
     let service = &mut project.services[index];
     match (&found, container) {
@@ -164,6 +162,15 @@ fn join_namespace(project: &mut ComposeProject, index: usize, problems: &mut Fil
 }
 
 impl ComposeService {
+    /// Returns true if Compose gives `name` to the service's first container. Compose v1 joins the
+    /// parts of a default name with `_`.
+    pub fn has_container(&self, project: &str, name: &str) -> bool {
+        match &self.container_name {
+            Some(own) => own.value == name,
+            None => ["-", "_"].iter().any(|it| [project, &self.name, "1"].join(it) == name),
+        }
+    }
+
     /// Makes the service wait until `other` has started, unless `depends_on` names it.
     pub(super) fn add_implicit_dependency(&mut self, other: WithOrigin<String>, restart: bool) {
         if self.depends_on.iter().all(|known| known.value.service != other.value) {

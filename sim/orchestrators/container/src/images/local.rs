@@ -46,6 +46,15 @@ impl PullPolicy {
 }
 
 impl WantedImage {
+    /// Returns the names under which an engine may already have the image, in order of preference: the
+    /// user's names if they identify it, then the tag of an earlier build.
+    pub fn existing_names(&self) -> Vec<String> {
+        let is_versioned = self.build.as_ref().is_some_and(|build| build.is_versioned);
+        let names = [self.reference.clone()].into_iter().chain(self.older_reference());
+        let own_tag = self.build.as_ref().map(|build| build.image.tag.clone());
+        names.filter(|_| !is_versioned).chain(own_tag).collect()
+    }
+
     /// Returns the name that the legacy `docker-compose` gives to the built image.
     pub fn older_reference(&self) -> Option<String> {
         let build = self.build.as_ref()?;

@@ -1,7 +1,8 @@
 //! Replaces the sources of bind mounts, so that neither the containers nor Docker write to the project.
 //!
-//! A writable source is copied into the run's directory. Mounts of the same source, or of a path in
-//! it, share that copy. A missing source, which Docker would create, is an empty directory there.
+//! A source that a mount could change is copied into the run's directory. Mounts of the same source, or
+//! of a path in it, share that copy. A missing source, which Docker would create, is an empty directory
+//! there.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -33,6 +34,29 @@ struct MountKey {
     is_read_only: bool,
 }
 
+/// A bind mount in a Compose file.
+struct Bind<'a> {
+    key: MountKey,
+    source: PathBuf,
+    needs_copy: bool,
+    mount: &'a mut Value,
+}
+
+impl Bind<'_> {
+    /// Returns true if the mount point of `inner` is in this source, and exists only once Docker has
+    /// created the missing source of `inner`.
+    fn lacks_mount_point_of(&self, inner: &Bind<'_>) -> bool {
+        let Ok(relative) = Path::new(&inner.key.target).strip_prefix(&self.key.target) else {
+            return false;
+        };
+        let point = self.source.join(relative);
+        inner.key.service == self.key.service
+            && !relative.as_os_str().is_empty()
+            && inner.source.starts_with(&point)
+            && !point.exists()
+    }
+}
+
 impl BindCopies {
     pub(super) fn new(run_directory: &Path) -> Self {
         Self {
@@ -47,20 +71,30 @@ impl BindCopies {
         let mut binds = Vec::new();
         for (name, service) in entries(root, "services") {
             for mount in mounts(service) {
-                let Some(source) = bind_source(mount) else { continue };
+                let Some(source) = bind_source(name, mount)? else { continue };
                 let target = target(mount).unwrap_or_default();
                 let key =
                     MountKey { service: name.clone(), target, is_read_only: is_read_only(mount) };
-                binds.push((key, source, mount));
+                let needs_copy = !key.is_read_only || is_relabelled(mount) && source.exists();
+                binds.push(Bind { key, source, needs_copy, mount });
             }
         }
+        for index in 0..binds.len() {
+            binds[index].needs_copy |= binds.iter().any(|it| binds[index].lacks_mount_point_of(it));
+        }
         // Each directory is copied before the mounts that share its copy are visited.
-        binds.sort_by_key(|(key, source, _)| (key.is_read_only, source.clone()));
+        binds.sort_by_key(|bind| (!bind.needs_copy, bind.source.clone()));
 
-        for (key, source, mount) in binds {
-            let copy = match self.mounted.get(&key).cloned().or_else(|| self.find(&source)) {
+        for Bind { key, source, needs_copy, mount } in binds {
+            // If a reader selects another file, an update must not overwrite the one that it shared.
+            let earlier = self.mounted.get(&key).filter(|copy| {
+                !key.is_read_only
+                    || copy.parent() == Some(&self.directory)
+                    || copy.file_name() == source.file_name()
+            });
+            let copy = match earlier.cloned().or_else(|| self.find(&source)) {
                 Some(copy) => copy,
-                None if !key.is_read_only => self.copy(&source)?,
+                None if needs_copy => self.copy(&source)?,
                 None if source.exists() => continue,
                 None => {
                     set_source(mount, &self.empty_directory()?);
@@ -76,10 +110,14 @@ impl BindCopies {
         Ok(())
     }
 
-    /// Returns the copy that a service can write to at `target`.
-    pub(super) fn writable_copy(&self, service: &str, target: &str) -> Option<&Path> {
-        let key = MountKey { service: service.into(), target: target.into(), is_read_only: false };
-        self.mounted.get(&key).map(PathBuf::as_path)
+    /// Returns true for a path in the directory of the copies.
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        path.starts_with(&self.directory)
+    }
+
+    /// Returns the source of a mount if it has been redirected.
+    pub(super) fn copy_path(&self, mount: &Value) -> Option<PathBuf> {
+        source_path(mount).filter(|path| self.contains(path))
     }
 
     /// Returns a directory that no container can write to.
@@ -114,20 +152,32 @@ impl BindCopies {
 
 /// Returns the source of a bind mount, without symlinks. Returns `None` for named volumes, and for
 /// sockets and devices, which cannot be copied.
-fn bind_source(mount: &Value) -> Option<PathBuf> {
-    let source = source(mount).filter(|source| source.starts_with('/'))?;
-    let path = real_path(Path::new(&source.replace("$$", "$")));
-    (path.is_dir() || path.is_file() || !path.exists()).then_some(path)
+fn bind_source(service: &str, mount: &Value) -> Result<Option<PathBuf>, StackError> {
+    let Some(path) = source_path(mount).map(|it| real_path(&it)) else { return Ok(None) };
+    match path.metadata() {
+        Ok(found) => Ok((found.is_dir() || found.is_file()).then_some(path)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Some(path)),
+        Err(reason) => Err(StackError::Inaccessible { service: service.to_owned(), path, reason }),
+    }
 }
 
-pub(super) fn is_read_only(mount: &Value) -> bool {
-    match mount {
-        Value::String(short) => {
-            let mode = short.split(':').nth(2).unwrap_or_default();
-            mode.split(',').any(|word| word == "ro")
-        }
-        _ => mount["read_only"] == true || mount["read_only"] == "true",
-    }
+fn source_path(mount: &Value) -> Option<PathBuf> {
+    source(mount).filter(|it| it.starts_with('/')).map(|it| it.replace("$$", "$").into())
+}
+
+fn is_read_only(mount: &Value) -> bool {
+    has_mode(mount, "ro") || mount["read_only"] == true || mount["read_only"] == "true"
+}
+
+/// Returns true if Docker changes the SELinux labels of the source.
+fn is_relabelled(mount: &Value) -> bool {
+    ["z", "Z"].into_iter().any(|mode| has_mode(mount, mode) || mount["bind"]["selinux"] == mode)
+}
+
+/// Returns true if a mount in the short syntax has this option.
+fn has_mode(mount: &Value, mode: &str) -> bool {
+    let modes = mount.as_str().and_then(|short| short.split(':').nth(2));
+    modes.is_some_and(|modes| modes.split(',').any(|it| it == mode))
 }
 
 pub(super) fn set_source(mount: &mut Value, path: &Path) {
@@ -239,6 +289,47 @@ mod tests {
         let mut fixture = Fixture::new();
         let first = fixture.redirect(["'@/data:/a'"]);
         assert_eq!(fixture.redirect(["'@/next:/a'"]), first);
-        assert_eq!(fixture.copies.writable_copy("0", "/a"), Some(&*first[0]));
+    }
+
+    #[test]
+    fn reader_that_selects_another_file_does_not_keep_the_shared_one() {
+        let mut fixture = Fixture::new();
+        let [copy, _] = fixture.redirect(["'@/data:/a'", "'@/data/inner/rows:/a:ro'"]);
+        let [_, next] = fixture.redirect(["'@/data:/a'", "'@/data/inner:/a:ro'"]);
+        assert_eq!(next, copy.join("inner"));
+    }
+
+    #[test]
+    fn read_only_source_is_copied_if_docker_would_relabel_it() {
+        for mount in [
+            "'@/data:/a:ro,z'",
+            "'@/data:/a:Z,ro'",
+            "{type: bind, source: '@/data', target: /a, read_only: true, bind: {selinux: z}}",
+        ] {
+            let mut fixture = Fixture::new();
+            let [copy] = fixture.redirect([mount]);
+            assert!(copy.starts_with(fixture.run.path()) && copy.join("inner/rows").exists());
+        }
+    }
+
+    #[test]
+    fn read_only_source_is_copied_if_it_lacks_a_mount_point() {
+        let mut fixture = Fixture::new();
+        let [source] = fixture.redirect(["'@:/app:ro', '@/data:/app/data'"]);
+        assert_eq!(source, fixture.project.path());
+
+        let [copy] = fixture.redirect(["'@:/app:ro', '@/logs:/app/logs'"]);
+        assert!(copy.join("logs").is_dir() && copy.join("data/inner/rows").exists());
+        assert!(!fixture.project.path().join("logs").exists());
+    }
+
+    #[test]
+    fn inaccessible_source_is_an_error() {
+        let mut fixture = Fixture::new();
+        // Unlike EACCES, ENOTDIR also applies to root.
+        let path = fixture.project.path().join("data/inner/rows/a");
+        let mut root = parse(&format!("services: {{api: {{volumes: ['{}:/a']}}}}", path.display()));
+        let error = fixture.copies.redirect(&mut root).unwrap_err();
+        assert!(matches!(error, StackError::Inaccessible { .. }), "{error}");
     }
 }

@@ -1,110 +1,98 @@
-//! Renames the images that a project builds, which would otherwise replace the user's images of the
-//! same name. The new names are the same for all runs, so images do not accumulate.
+//! Gives services the images that were built for the plan, so that Compose builds nothing itself.
 
-use std::collections::BTreeMap;
-
-use bollard::Docker;
-use bollard::query_parameters::InspectImageOptions;
 use serde_json::Value;
+use squall_compose::plan::ComposePlan;
+use squall_record::{ContainerInfo, Implementation};
 
-use super::{entries, image, retain};
+use super::{StackError, entries, retain};
 
-/// The prefix of the names of the images that Squall builds.
-pub(super) const BUILT: &str = "squall-built/";
-
-/// Returns the original names of each renamed image.
-pub(super) fn rename(root: &mut Value, project: &str) -> BTreeMap<String, Vec<String>> {
-    let built_name = |service: &str| format!("{BUILT}{project}-{service}").to_lowercase();
-    let mut originals = BTreeMap::new();
-    let mut builders = BTreeMap::new();
-    for (name, service) in entries(root, "services") {
-        // Compose v1 joins the parts of a default name with `_`.
-        let default = || ["-", "_"].map(|it| format!("{project}{it}{name}").to_lowercase()).into();
-        let names: Vec<String> = image(service).map_or_else(default, |image| vec![image]);
-        let Some(build) = service.get_mut("build") else { continue };
-        // These would write to the user's tags, directories or registry.
-        retain(Some(build), |key| !["tags", "cache_to"].contains(&key));
-        for original in &names {
-            builders.insert(normalize(original), build.clone());
-        }
-        service["image"] = built_name(name).into();
-        originals.insert(built_name(name), names);
-    }
-
-    // Each service that runs such an image builds it too, because a scenario may exclude its builder.
-    for (name, service) in entries(root, "services") {
-        let Some(original) = image(service) else { continue };
-        let Some(build) = builders.get(&normalize(&original)) else { continue };
-        service["build"] = build.clone();
-        service["image"] = built_name(name).into();
-        originals.insert(built_name(name), vec![original]);
-    }
-    originals
-}
-
-/// Gives the services that must not be built the user's image if it exists. Otherwise they keep that of
-/// an earlier run. Returns a note for each.
-pub(super) async fn use_existing(
-    docker: &Docker,
+/// Replaces each `build` with an image for which `exists` is true. Unless `is_rebuilt`, that may be
+/// the user's image. Returns the services whose image was not rebuilt.
+pub(super) async fn use_images(
     root: &mut Value,
-    originals: &BTreeMap<String, Vec<String>>,
-) -> Vec<String> {
-    let mut notes = Vec::new();
+    plan: &ComposePlan,
+    is_rebuilt: bool,
+    is_replaced: impl Fn(&str) -> bool,
+    exists: impl AsyncFn(&str) -> Result<bool, StackError>,
+) -> Result<Vec<ContainerInfo>, StackError> {
+    let mut not_rebuilt = Vec::new();
     for (name, service) in entries(root, "services") {
-        let Some(built) = image(service) else { continue };
-        let Some(names) = originals.get(&built) else { continue };
-        let mut chosen = &built;
-        for original in names {
-            if docker.inspect_image(original, None::<InspectImageOptions>).await.is_ok() {
-                chosen = original;
+        retain(Some(service), |key| key != "build");
+        let planned = plan.services.iter().find(|it| it.name == *name && !is_replaced(name));
+        let Some(wanted) = planned.map(|it| &it.wanted_image) else { continue };
+        let Some(build) = &wanted.build else { continue };
+
+        let names =
+            if is_rebuilt { vec![build.image.tag.clone()] } else { wanted.existing_names() };
+        let mut found = None;
+        for image in &names {
+            if exists(image).await? {
+                found = Some(image);
                 break;
             }
         }
-        notes.push(format!(
-            "the image {chosen} of `{name}` was not rebuilt, because of `--no-build`"
-        ));
-        service["image"] = chosen.as_str().into();
+        // Compose would try to pull a missing image.
+        let Some(image) = found else {
+            let (service, image) = (name.clone(), names[0].clone());
+            return Err(StackError::NoImage { service, image, is_rebuilt });
+        };
+        retain(Some(service), |key| key != "pull_policy");
+        service["image"] = image.as_str().into();
+        if !is_rebuilt {
+            not_rebuilt.push(ContainerInfo {
+                name: name.clone(),
+                image: Some(image.clone()),
+                implementation: Implementation::Image,
+                program: image.clone(),
+                version: None,
+                assumed: Vec::new(),
+                not_rebuilt: true,
+            });
+        }
     }
-    notes
-}
-
-/// Removes the default registry and tag from a reference.
-fn normalize(reference: &str) -> String {
-    let name = reference.strip_prefix("docker.io/").unwrap_or(reference);
-    let name = name.strip_prefix("library/").unwrap_or(name);
-    name.strip_suffix(":latest").unwrap_or(name).to_owned()
+    Ok(not_rebuilt)
 }
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
     use serde_json::json;
+    use squall_record::ReplacedContainers;
 
-    use super::super::tests::parse;
+    use super::super::tests::{parse, plan};
     use super::*;
 
-    #[test]
-    fn every_user_of_a_built_image_builds_it_under_squalls_name() {
-        let mut root = parse(
-            "services:
-  API: {build: {context: /api, tags: ['theirs:1'], cache_to: ['type=local,dest=cache']}}
-  db: {image: store, build: {context: /db}}
+    const FILE: &str = "services:
+  db: {image: store, build: {dockerfile_inline: FROM a}, pull_policy: always}
   replica: {image: 'docker.io/library/store:latest'}
-  worker: {image: shop-api}
-  old: {image: 'store:1'}",
-        );
-        let originals = rename(&mut root, "shop");
+  old: {image: 'store:1'}";
 
-        for (name, context) in
-            [("API", "/api"), ("db", "/db"), ("replica", "/db"), ("worker", "/api")]
-        {
-            let image = format!("squall-built/shop-{}", name.to_lowercase());
-            assert_eq!(
-                root["services"][name],
-                json!({"image": image, "build": {"context": context}})
-            );
-        }
-        assert_eq!(root["services"]["old"], json!({"image": "store:1"}));
-        assert_eq!(originals["squall-built/shop-api"], ["shop-api", "shop_api"]);
-        assert_eq!(originals["squall-built/shop-db"], ["store"]);
+    /// Returns the services and the verdict's suffix if the daemon has the images with these prefixes.
+    fn select(is_rebuilt: bool, existing: &[&str]) -> Result<(Value, String), StackError> {
+        let (mut root, plan) = (parse(FILE), plan(FILE));
+        let exists = async |image: &str| Ok(existing.iter().any(|it| image.starts_with(it)));
+        let found = use_images(&mut root, &plan, is_rebuilt, |_| false, exists);
+        let found = found.now_or_never().unwrap()?;
+        Ok((root["services"].take(), ReplacedContainers::new(&found).verdict_suffix()))
+    }
+
+    #[test]
+    fn every_user_of_a_built_image_gets_the_planned_tag() {
+        let tag = plan(FILE).services[0].wanted_image.build.clone().unwrap().image.tag;
+        let expected =
+            json!({"db": {"image": tag}, "replica": {"image": tag}, "old": {"image": "store:1"}});
+        assert_eq!(select(true, &[""]).unwrap(), (expected, String::new()));
+    }
+
+    #[test]
+    fn existing_images_are_named_in_the_verdict() {
+        let (services, suffix) = select(false, &[""]).unwrap();
+        assert_eq!(services["db"], json!({"image": "store"}));
+        assert!(suffix.contains("replica ran images that were not rebuilt"), "{suffix}");
+
+        let (services, _) = select(false, &["squall-built/"]).unwrap();
+        assert!(services["db"]["image"].as_str().unwrap().starts_with("squall-built/shop-db:"));
+        let error = select(false, &[]).unwrap_err().to_string();
+        assert!(error.contains("`--no-build`"), "{error}");
     }
 }

@@ -11,10 +11,11 @@ use serde_json::Value;
 use squall_compose::MountSource;
 use squall_compose::plan::{ComposePlan, changed_files, have_same_files};
 
-use super::binds::{self, COPY_BYTES_MAX, copy_recursive};
-use super::{BUILT, ComposeStack, StackError, entries, image, mounts, set_label, target};
+use super::binds::{self, BindCopies, COPY_BYTES_MAX, copy_recursive};
+use super::{ComposeStack, StackError, entries, image, mounts, set_label, target};
 
-/// The prefix of the labels that have the source of a copied bind mount. The mount's target follows.
+/// The prefix of the labels that have the source of a bind mount, or nothing if it is missing. The mount's target
+/// follows. A copy has the same path in all versions, so only this label makes Compose replace its containers.
 const SOURCE_LABEL: &str = "dev.squall.source.";
 
 impl ComposeStack {
@@ -37,16 +38,7 @@ impl ComposeStack {
             }
         }
 
-        for (name, service) in entries(&mut new, "services") {
-            for (label, source) in entries(service, "labels") {
-                if let Some((target, path)) = label.strip_prefix(SOURCE_LABEL).zip(source.as_str())
-                    && let Some(previous) = old["services"][name]["labels"][label].as_str()
-                    && let Some(copy) = self.binds.writable_copy(name, target)
-                {
-                    update_copy(Path::new(previous), Path::new(path), copy)?;
-                }
-            }
-        }
+        update_copies(&self.binds, &old, &new)?;
         self.set_current(new)?;
         let is_selected = |name: &String| services.is_empty() || services.contains(name);
         self.replicas.lock().retain(|name, _| !is_selected(name));
@@ -56,75 +48,20 @@ impl ComposeStack {
             .await
     }
 
-    /// Gives the services of the last plan their planned images, and the bind mounts of the first version with the same contents.
-    pub(super) fn reuse_unchanged_sources(
-        &self,
-        root: &mut Value,
-        plans: &[&ComposePlan],
-    ) -> Result<(), StackError> {
-        for (name, service) in entries(root, "services") {
-            let mut versions =
-                plans.iter().map(|plan| plan.services.iter().find(|it| it.name == *name));
-            let Some(planned) = versions.next_back().flatten() else { continue };
-            if let (None, Some(image)) = (&planned.build, &planned.image) {
-                service.as_object_mut().and_then(|keys| keys.remove("build"));
-                service["image"] = image.value.as_str().into();
-            }
-
-            let mut labels = Vec::new();
-            for mount in mounts(service) {
-                let target = target(mount).unwrap_or_default();
-                let is_relative = |source: &MountSource| matches!(source, MountSource::Path(path) if path.starts_with('.'));
-                let source: PathBuf = if let Some(own) = planned.launch.binds.get(&target) {
-                    let mut earlier =
-                        versions.clone().flatten().filter_map(|it| it.launch.binds.get(&target));
-                    let source = earlier.find(|it| have_same_files(it, own)).unwrap_or(own);
-                    binds::set_source(mount, source);
-                    source.clone()
-                } else if planned.mounts.iter().any(|it| {
-                    it.value.target.trim_end_matches('/') == target && is_relative(&it.value.source)
-                }) {
-                    self.binds.empty_directory()?
-                } else {
-                    continue;
-                };
-                if !binds::is_read_only(mount) {
-                    labels.push((format!("{SOURCE_LABEL}{target}"), source.display().to_string()));
-                }
-            }
-            for (label, source) in labels {
-                set_label(service, &label, source);
-            }
-        }
-        Ok(())
-    }
-
-    /// Builds or pulls the images of a version, and refers to the built ones by their ids.
+    /// Pulls the images of a version, and refers to the built ones by their ids.
     pub(super) async fn obtain_images(
         &self,
         docker: &Docker,
         root: &mut Value,
-        number: usize,
-        builds: bool,
+        plan: &ComposePlan,
     ) -> Result<(), StackError> {
-        let is_built = |image: &String| image.starts_with(BUILT);
-        for (_, service) in entries(root, "services") {
-            if let Some(image) = image(service).filter(is_built) {
-                service["image"] = format!("{image}:version-{number}").into();
-            }
-        }
         self.set_current(root.clone())?;
-        if builds && entries(root, "services").any(|(_, it)| it.get("build").is_some()) {
-            self.run_compose(["build"]).await?;
-        }
-
         for (name, service) in entries(root, "services") {
+            let is_built =
+                plan.services.iter().any(|it| it.name == *name && it.wanted_image.build.is_some());
             let image = image(service).unwrap_or_default();
             match docker.inspect_image(&image, None::<InspectImageOptions>).await {
-                Ok(found) if is_built(&image) => {
-                    service.as_object_mut().and_then(|keys| keys.remove("build"));
-                    service["image"] = found.id.unwrap_or(image).into();
-                }
+                Ok(found) if is_built => service["image"] = found.id.unwrap_or(image).into(),
                 Ok(_) => {}
                 Err(_) => self.run_compose(["pull", name]).await?,
             }
@@ -133,8 +70,66 @@ impl ComposeStack {
     }
 }
 
+/// Gives the services of the last plan their planned images, and the bind mounts of the first version with the same contents.
+pub(super) fn reuse_unchanged_sources(root: &mut Value, plans: &[&ComposePlan]) {
+    for (name, service) in entries(root, "services") {
+        let mut versions =
+            plans.iter().map(|plan| plan.services.iter().find(|it| it.name == *name));
+        let Some(planned) = versions.next_back().flatten() else { continue };
+        if let Some(image) = &planned.image {
+            service["image"] = image.value.as_str().into();
+        }
+
+        let mut labels = Vec::new();
+        for mount in mounts(service) {
+            let target = target(mount).unwrap_or_default();
+            let is_relative = |source: &MountSource| matches!(source, MountSource::Path(path) if path.starts_with('.'));
+            let source = if let Some(own) = planned.launch.binds.get(&target) {
+                let mut earlier =
+                    versions.clone().flatten().filter_map(|it| it.launch.binds.get(&target));
+                let source = earlier.find(|it| have_same_files(it, own)).unwrap_or(own);
+                binds::set_source(mount, source);
+                source.display().to_string()
+            } else if planned.mounts.iter().any(|it| {
+                it.value.target.trim_end_matches('/') == target && is_relative(&it.value.source)
+            }) {
+                String::new()
+            } else {
+                continue;
+            };
+            labels.push((format!("{SOURCE_LABEL}{target}"), source));
+        }
+        for (label, source) in labels {
+            set_label(service, &label, source);
+        }
+    }
+}
+
+/// Updates the copies that a service mounts in both the `old` and the `new` Compose file.
+fn update_copies(copies: &BindCopies, old: &Value, new: &Value) -> Result<(), StackError> {
+    for (name, service) in new["services"].as_object().into_iter().flatten() {
+        let previous = &old["services"][name];
+        for mount in service["volumes"].as_array().into_iter().flatten() {
+            let label = format!("{SOURCE_LABEL}{}", target(mount).unwrap_or_default());
+            let Some(copy) = copies.copy_path(mount) else { continue };
+            let mut earlier = previous["volumes"].as_array().into_iter().flatten();
+            if let [Some(from), Some(to)] =
+                [previous, service].map(|it| it["labels"][&label].as_str())
+                && earlier.any(|it| copies.copy_path(it).as_ref() == Some(&copy))
+            {
+                let path = |source: &str| match source {
+                    "" => copies.empty_directory(),
+                    _ => Ok(PathBuf::from(source)),
+                };
+                update_copy(copies, &path(from)?, &path(to)?, &copy)?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Applies the differences between two versions of a bind mount to its copy. What containers have written elsewhere remains.
-fn update_copy(old: &Path, new: &Path, copy: &Path) -> Result<(), StackError> {
+fn update_copy(copies: &BindCopies, old: &Path, new: &Path, copy: &Path) -> Result<(), StackError> {
     for path in changed_files(old, new) {
         let [source, target] =
             [new, copy].map(|root| PathBuf::from_iter(root.join(&path).components()));
@@ -142,7 +137,7 @@ fn update_copy(old: &Path, new: &Path, copy: &Path) -> Result<(), StackError> {
         if target
             .ancestors()
             .skip(1)
-            .take_while(|it| it.starts_with(copy))
+            .take_while(|it| copies.contains(it))
             .any(|it| it.is_symlink() || !it.is_dir())
         {
             continue;
@@ -155,4 +150,38 @@ fn update_copy(old: &Path, new: &Path, copy: &Path) -> Result<(), StackError> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::super::source;
+    use super::super::tests::{parse, plan};
+    use super::*;
+
+    #[test]
+    fn changed_file_in_a_shared_copy_replaces_its_reader() {
+        let [old, new, run] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let files = [(&old, "old"), (&new, "new")].map(|(directory, text)| {
+            fs::write(directory.path().join("settings"), text).unwrap();
+            "services: {api: {image: a, volumes: ['@:/app']}, proxy: {image: b, volumes: ['@/settings:/x:ro']}}"
+                .replace('@', &directory.path().display().to_string())
+        });
+        let plans = files.each_ref().map(|it| plan(it));
+        let mut copies = BindCopies::new(run.path());
+        let [before, mut after] = [0, 1].map(|index| {
+            let mut root = parse(&files[index]);
+            reuse_unchanged_sources(&mut root, &plans.each_ref()[..=index]);
+            copies.redirect(&mut root).unwrap();
+            root
+        });
+        let proxy = after["services"]["proxy"].clone();
+        assert_ne!(proxy, before["services"]["proxy"]);
+
+        // Only the proxy is deployed.
+        after["services"]["api"] = before["services"]["api"].clone();
+        update_copies(&copies, &before, &after).unwrap();
+        assert_eq!(fs::read_to_string(source(&proxy["volumes"][0]).unwrap()).unwrap(), "new");
+    }
 }
