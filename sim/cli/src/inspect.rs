@@ -123,7 +123,8 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
     let inspection = observe(&run, request)?;
     let original = original.map(|record| ExpectedRun::new(record.summary, fingerprint.clone()));
     if let Some(expected) = args.run.expected.as_ref().or(original.as_ref()) {
-        let replay = args.run.replay(&context.invocation, Some(run.seed));
+        let mut replay = args.run.replay(&context.invocation, Some(run.seed));
+        run.plan.secrets.mask(&mut replay.selection);
         expected.check(&replay, &inspection.record.summary, &fingerprint)?;
     }
     if let (Some(file), Some(capture)) = (&args.pcap, capture) {

@@ -179,7 +179,9 @@ pub(crate) fn check_recorded(
 ) -> Result<(), CommandExit> {
     let Some(expected) = &selected.expected else { return Ok(()) };
     let current = fingerprint::compute(&run.plan, crate::VERSION);
-    expected.check(&selected.replay(invocation, Some(run.seed)), summary, &current)
+    let mut replay = selected.replay(invocation, Some(run.seed));
+    run.plan.secrets.mask(&mut replay.selection);
+    expected.check(&replay, summary, &current)
 }
 
 impl ExpectedRun {

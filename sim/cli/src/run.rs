@@ -10,7 +10,7 @@ pub(crate) mod status;
 use std::io;
 use std::time::Instant;
 
-use squall_record::{PlatformKind, RunRecord, Selection, Verdict};
+use squall_record::{PlatformKind, Replay, RunRecord, Selection, Verdict};
 use squall_report::json;
 use squall_report::text::Verbosity;
 use squall_scenario::{Scenario, ScenarioPlan};
@@ -194,9 +194,9 @@ fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
 }
 
 /// Returns the command that saves the default scenario of the selected system.
-fn init_command(args: &RunArgs, context: &Context) -> String {
-    let selection = Selection { explore: false, branch: None, ..args.run.selection.for_sweep() };
-    context.invocation.replay(&args.run.file.path, &selection, None).command("init")
+fn init_command(replay: &Replay) -> String {
+    let selection = Selection { explore: false, branch: None, ..replay.selection.for_sweep() };
+    Replay { selection, seed: None, ..replay.clone() }.command("init")
 }
 
 /// Reports and checks a discovery run in which no request worked, in place of the scenario's run. `plan` is
@@ -208,7 +208,12 @@ fn report_discovery_run(
     plan: Option<&ScenarioPlan>,
 ) -> CommandResult {
     let mut replay = args.run.replay(&context.invocation, args.run.seed);
-    plan.iter().for_each(|plan| plan.secrets.mask(&mut replay.selection));
+    // Discovery was simulated, so the project can be read for the simulation.
+    let read =
+        || context.project(&args.run.file.path, &args.run.selection).map(|it| it.base().clone());
+    let planned = plan.cloned().map_or_else(read, Ok).map_err(reject_input)?;
+    planned.secrets.mask(&mut replay.selection);
+    let init = init_command(&replay);
     record.origin.fingerprint =
         plan.map(|it| replay::check_fingerprint(args, it)).unwrap_or_default();
     record.origin.build = Some(origin::build_info());
@@ -224,15 +229,12 @@ fn report_discovery_run(
         Format::Text => args.output.report().record(&record),
     };
     if let Some(names) = &args.logs {
-        let planned = context.project(&args.run.file.path, &args.run.selection);
-        let filter = planned.and_then(|planned| LogFilter::new(names, planned.base()));
-        filter.map_err(reject_input)?.print(&record.log);
+        LogFilter::new(names, &planned).map_err(reject_input)?.print(&record.log);
     }
 
     let mut help = "help: no fault was injected; `--logs` prints all logs".to_owned();
     // The saved scenario would have none of the examples.
     if args.run.selection.requests.is_empty() {
-        let init = init_command(args, context);
         help += &format!(", and `{init}` writes a scenario in which you can set the requests");
     } else {
         help += ", and `--test 'SERVICE: SCRIPT'` runs your own checks, with faults from `$SQUALL step`";

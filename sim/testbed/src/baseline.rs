@@ -30,11 +30,12 @@ struct Outcome {
 /// Runs the baseline unless it is cached, and prints a note if it does not pass.
 pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
     let Project { generator, frontend, .. } = project;
-    let selection =
+    let mut selection =
         Selection { explore: false, branch: None, shift_steps: false, ..project.selection.clone() };
     let run = project.run(generator.plan(BASELINE_SEED, &selection)?.into_owned(), BASELINE_SEED);
     let file = &run.plan.scenario.file;
     let secrets = &run.plan.secrets;
+    secrets.mask(&mut selection);
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));
     let failover = project.selection.explore.then(|| generator.plan_failover(&selection));

@@ -61,7 +61,9 @@ pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory,
     // No command line removes the scenario's own faults.
     if base.scenario.steps().eq(run.plan.scenario.steps()) {
         let file = Path::new(&*base.scenario.file);
-        let replay = frontend.replay_command(file, &project.selection, run.seed);
+        let mut selection = project.selection.clone();
+        base.secrets.mask(&mut selection);
+        let replay = frontend.replay_command(file, &selection, run.seed);
         error.message.extend(replay.map(|command| format!("\n  replay: {command}")));
     }
     Err(error)

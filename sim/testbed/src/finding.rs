@@ -77,7 +77,8 @@ impl FindingFile {
             Some(last) => faults::of_experiment(&scenario, last, source),
             None => faults::of(&scenario, source),
         };
-        let id = FindingId { signature: saved.signature.clone(), faults };
+        // The project may have gained a secret since the file was saved.
+        let id = FindingId { signature: source.secrets.masked(&saved.signature), faults };
         Some(Self { path, scenario, saved, id })
     }
 

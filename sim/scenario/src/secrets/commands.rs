@@ -42,10 +42,14 @@ impl SecretCollector {
             }
             for (range, _) in masker.get_or_insert_with(CredentialMasker::new).in_text(&word) {
                 let is_quoted = word[..range.start].ends_with(['"', '\'']);
+                let is_address = word[..range.start].ends_with(':')
+                    && !word[range.end..].starts_with('@')
+                    && continues_address(&word[range.clone()]);
                 let value = &word[range];
+                let is_variable = value.starts_with('$') || value.contains("${");
                 // A script is scanned again as separate words.
                 let is_code = value.contains(|c: char| c.is_whitespace() || "'()[{".contains(c));
-                if !value.contains('$') && (is_quoted || !is_code) {
+                if !is_variable && !is_address && (is_quoted || !is_code) {
                     self.add(value, UNNAMED);
                 }
             }
@@ -77,7 +81,10 @@ impl SecretCollector {
             }
         }
         // After a user name, `-p` is a password unless it is a port or a path.
-        if words.iter().any(|word| ["-u", "--user", "--username"].contains(word))
+        let names_user = |[option, user]: &[&str; 2]| {
+            ["-u", "--user", "--username"].contains(option) && !user.starts_with('-')
+        };
+        if words.array_windows().any(names_user)
             && !words.iter().any(|word| is_program(word, "mysql mariadb"))
             && let Some([_, password]) = words.array_windows().find(|[option, _]| *option == "-p")
             && !password.starts_with(['$', '`', '-', '/', '.'])
@@ -144,6 +151,11 @@ impl PasswordForm {
             }
         }
     }
+}
+
+/// Returns true for what follows the colon in `auth:8080/seed` or `test_token.py::test_refresh`.
+fn continues_address(text: &str) -> bool {
+    text.starts_with(':') || text.split('/').next().is_some_and(|port| port.parse::<u16>().is_ok())
 }
 
 fn is_program(word: &str, prefixes: &str) -> bool {

@@ -242,12 +242,12 @@ fn ordinary_values_in_a_mounted_directory_are_not_masked() {
         ("compose.yaml", "services: {a: {image: a, volumes: ['.:/app']}}"),
         ("package.json", r#"{"dependencies": {"cookie": "1.0.2", "jsonwebtoken": "^9.0.1"}}"#),
         ("en.json", locale),
-        ("en.properties", "wrong_password=Wrong password"),
+        ("en.properties", "wrong_password=Wrong password\npassword=Enter your password"),
         ("fixtures.json", r#"{"owner": "507f1f77bcf86cd799439011", "cart_cookie": "cart"}"#),
         ("npm-shrinkwrap.json", r#"{"integrity": "sha512-Zq8Lm2Vx9Rt4Kp7W"}"#),
         ("client.json", r#"{"Authorization": "Bearer opensesame"}"#),
     ]);
-    let text = "1.0.2 ^9.0.1 Invalid credentials Token expired Wrong password cart \
+    let text = "1.0.2 ^9.0.1 Invalid credentials Token expired Wrong password Enter your password cart \
         507f1f77bcf86cd799439011 sha512-Zq8Lm2Vx9Rt4Kp7W";
     assert_eq!(secrets.masked(text), text);
     assert_eq!(secrets.masked("opensesame"), "${Authorization}");
@@ -409,6 +409,7 @@ fn credentials_of_a_request_become_variables() {
         "URL', form: {pass: '«PASS_2=a&b»', 'user[password]': '«USER_PASSWORD=c»', name: tea}",
         "URL', json: {a: [{password: '«PASSWORD=a\"b»'}], token: '${id}', secret: invented}",
         "URL', json: {query: 'mutation($password: String!) { a(token: \"«TOKEN=a1»\") }'}",
+        "URL', json: {credentials: [{type: basic, value: '«CREDENTIALS=a b»'}]}",
         "URL', body: '<password>«PASSWORD=a b»</password>'",
         r#"URL', body: "name=\"password\"\r\n\r\n«PASSWORD=a b»\r\n--x""#,
     ] {
@@ -449,6 +450,7 @@ fn password_of_a_command_is_not_saved_and_planning_restores_it() {
         r#"psql -c "CREATE ROLE a PASSWORD 'hunter-1'""#,
         r#"python -c "create_user('ann', password='hunter-1')""#,
         r#"curl -H 'X-Api-Key: hunter-1' -d '{"password":"hunter 2"}' a && true"#,
+        r#"curl -d '{"password":"hunter$$1"}' a"#,
         "migrate -database 'app:hunter-1@tcp(db)/app'",
     ] {
         let step = serde_json::json!({"exec": {"target": "a", "command": command}});
@@ -460,6 +462,9 @@ fn password_of_a_command_is_not_saved_and_planning_restores_it() {
         assert!(!text.contains("hunter"), "{text}");
 
         let read = crate::Scenario::read("s.yaml".into(), &text).unwrap();
+        let [own, copy] = [&*original.scenario, &read]
+            .map(|it| original.masked_step(it.phases[0].steps[0].clone()));
+        assert!(own == copy && !own.contains("hunter"), "{own} {copy}");
         let read = crate::Scenario { supplied: saved.supplied, ..read };
         let programs = crate::ProgramRegistry::for_real_platform();
         let restored = crate::ScenarioPlan::new(read, directory.path(), &programs).unwrap();
@@ -469,6 +474,18 @@ fn password_of_a_command_is_not_saved_and_planning_restores_it() {
         });
         assert_eq!(before, after);
         assert!(!before.1.contains("hunter"), "{before:?}");
+    }
+}
+
+#[test]
+fn ordinary_commands_have_no_secrets() {
+    for command in [
+        "pytest tests/test_token.py::test_refresh",
+        "curl http://auth:8080/seed",
+        "python -u -m pytest -p no:cacheprovider",
+    ] {
+        let words = Vec::from_iter(command.split(' ').map(str::to_owned));
+        assert_eq!(Secrets::of_command(&words).masked(command), command);
     }
 }
 

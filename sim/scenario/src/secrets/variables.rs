@@ -14,12 +14,16 @@ use super::forms::tokens;
 use super::http::CredentialMasker;
 use super::names::{is_common_word, is_credential_name, is_secret_name, words};
 use crate::ScenarioPlan;
-use crate::file::Scenario;
 use crate::file::client::{BodyTemplate, ClientEnvironment, FlowRequest, is_environment_name};
 use crate::file::generate::is_name;
+use crate::file::{Scenario, ScenarioStep, StepAction};
 
 /// A shorter value may equal that of an unrelated variable, or a part of ordinary data.
 const DISTINCT_BYTES_MIN: usize = 6;
+
+/// The fields of an object such as `password` that have its value.
+const PART_NAMES: [&str; 8] =
+    ["value", "plain", "first", "second", "old", "current", "new", "confirm"];
 
 /// The position of a credential in a text, and the name of its header, parameter or field.
 pub(super) type Credential = (Range<usize>, String);
@@ -71,6 +75,19 @@ impl ScenarioPlan {
         let mut scenario = Scenario::clone(&self.scenario);
         self.conceal_commands(&mut scenario);
         scenario.supplied
+    }
+
+    /// Describes a step without its secrets. The text is the same for a step of this plan and for its saved copy.
+    pub fn masked_step(&self, mut step: ScenarioStep) -> String {
+        if let StepAction::Exec(exec) = &mut step.action {
+            for (name, value) in self.credentials().iter() {
+                for word in exec.command.iter_mut().chain(&mut exec.undo) {
+                    *word = word.replace(&format!("${{{name}}}"), value);
+                }
+            }
+            exec.command.iter_mut().chain(&mut exec.undo).for_each(|word| self.secrets.mask(word));
+        }
+        self.secrets.masked(&step.to_string())
     }
 
     /// Returns how to set the variables of a concealed scenario, unless the project has them all.
@@ -209,7 +226,12 @@ impl RequestConcealer<'_> {
         match json {
             Value::String(text) => self.field(key, text),
             Value::Array(items) => items.iter_mut().for_each(|item| self.json(key, item)),
-            Value::Object(all) => all.iter_mut().for_each(|(key, item)| self.json(key, item)),
+            Value::Object(all) => {
+                for (field, item) in all {
+                    let is_part = is_credential_name(key) && PART_NAMES.contains(&field.as_str());
+                    self.json(if is_part { key } else { field }, item);
+                }
+            }
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
         }
     }

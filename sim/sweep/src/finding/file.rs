@@ -36,12 +36,13 @@ pub enum Destination {
 pub struct SavedRun {
     pub path: PathBuf,
     pub is_new: bool,
-    /// False if the file has other times or settings, so that it may not repeat the run.
+    /// False if the file has other times or settings, or lacks variables, so that it may not repeat the run.
     pub has_same_run: bool,
 }
 
 /// Saves a scenario that reproduces a failure of `source`, with `comment` after the line that names the
-/// `command`. The file has variables in place of credentials. Returns its path and its contents. The error is a message for the user.
+/// `command`. The file has variables in place of credentials. Returns its path and its contents.
+/// The error is a message for the user.
 pub fn save(
     source: &SweepScenario,
     mut scenario: Scenario,
@@ -61,12 +62,8 @@ pub fn save(
     fs::create_dir_all(directory(&path)).map_err(cannot)?;
     let from = scenario.file.clone();
     relocate(&mut scenario, Path::new(&*from), &path);
-    let base = source.testbed.base();
-    base.conceal_commands(&mut scenario);
-    // The passwords in the commands of a scenario file are read from that file.
-    let Selection { setup, test, .. } = &source.selection;
-    let has_options = base.scenario.is_generated() || !setup.is_empty() || test.is_some();
-    let help = base.missing_variables_help(&scenario).filter(|_| has_options);
+    source.testbed.base().conceal_commands(&mut scenario);
+    let help = variables_help(source, &scenario, &path);
     let mut comment = format!("Written by: {command}\n{comment}");
     comment.extend(help.iter().map(|help| format!("\nCredentials are omitted: {help}")));
     let text = write(&scenario, &comment);
@@ -82,6 +79,19 @@ pub fn save(
         source.testbed.print(&format!("note: {path} omits credentials; to run that file, {help}"));
     }
     Ok((path, scenario))
+}
+
+/// Returns how to supply the credentials that the file of a concealed scenario omits, if it needs any.
+fn variables_help(source: &SweepScenario, scenario: &Scenario, path: &Path) -> Option<String> {
+    let base = source.testbed.base();
+    let Selection { setup, test, .. } = &source.selection;
+    let has_options = base.scenario.is_generated() || !setup.is_empty() || test.is_some();
+    // A finding that is near its source reads the passwords of its commands from that file.
+    let file = Path::new(&source.file);
+    let is_near = directory(path) == directory(file)
+        || finding::directory(file).is_ok_and(|it| it == directory(path));
+    let reads_source = scenario.finding.is_some() && is_near && !has_options;
+    base.missing_variables_help(scenario).filter(|_| !reads_source)
 }
 
 /// Saves a failed run as a new finding called `name`, unless one with its identity exists and is not accepted.
@@ -111,7 +121,8 @@ pub fn save_run(
         scenario.finding.clone_from(&file.scenario.finding);
         relocate(&mut scenario, Path::new(&*run.plan.scenario.file), &file.path);
         source.testbed.base().conceal_commands(&mut scenario);
-        let has_same_run = write(&scenario, "") == write(&file.scenario, "");
+        let has_same_run = write(&scenario, "") == write(&file.scenario, "")
+            && variables_help(source, &scenario, &file.path).is_none();
         return Ok(SavedRun { path: file.path.clone(), is_new: false, has_same_run });
     }
 
@@ -122,8 +133,9 @@ pub fn save_run(
         ..super::describe(source, &scenario, id.signature.clone())
     });
     let comment = format!("Failed check: {}", id.signature);
-    let (path, _) = save(source, scenario, (command, &comment), &Destination::New(name))?;
-    Ok(SavedRun { path, is_new: true, has_same_run: true })
+    let (path, saved) = save(source, scenario, (command, &comment), &Destination::New(name))?;
+    let has_same_run = variables_help(source, &saved, &path).is_none();
+    Ok(SavedRun { path, is_new: true, has_same_run })
 }
 
 /// Replaces the `finding` key of a file, unless that would discard comments or formatting.

@@ -93,7 +93,7 @@ fn split(step: &ScenarioStep) -> Vec<ScenarioStep> {
 fn of_step(step: &ScenarioStep, plan: &ScenarioPlan) -> Option<FaultTarget> {
     let StepAction::Fault(fault, targets) = &step.action else {
         let action = ScenarioStep { at: Duration::ZERO, duration: None, ..step.clone() };
-        let target = FaultTarget { kind: action.to_string(), services: BTreeSet::new() };
+        let target = FaultTarget { kind: plan.masked_step(action), services: BTreeSet::new() };
         return step.action.is_fault().then_some(target);
     };
 
