@@ -14,6 +14,8 @@ use squall_image::{ImageError, ImageFinder, ImageStore, UnpackedImage, is_pullab
 use squall_scenario::ProjectPermissions;
 
 use crate::Frontend;
+#[cfg(feature = "docker")]
+pub(crate) use build::build_on_docker;
 pub use pull::PullMode;
 
 /// Environment variable with the comma-separated container engines to query for images. Default:
@@ -51,7 +53,7 @@ pub fn lookup(
 
         if let Some(build) = &image.build {
             // An archive has one image of a name, so it cannot provide two versions.
-            for name in names(image).filter(|_| !build.is_versioned) {
+            for name in image.existing_names().into_iter().filter(|it| *it != build.image.tag) {
                 if let Some(listed) = finder.find_in_archives(&name).map_err(unavailable)? {
                     return Ok(local(&listed));
                 }
@@ -116,11 +118,6 @@ fn local(image: &UnpackedImage) -> LocalImage {
     LocalImage::new(&image.root, &image.config)
 }
 
-/// Returns the names that the user's own tools give to an image.
-fn names(image: &WantedImage) -> impl Iterator<Item = String> {
-    [image.reference.clone()].into_iter().chain(image.older_reference())
-}
-
 /// Returns an existing or pulled image, or the reason why there is none.
 fn find(
     finder: &ImageFinder,
@@ -130,8 +127,7 @@ fn find(
     on_failed_refresh: impl FnOnce(&ImageError),
 ) -> Result<Result<LocalImage, String>, ImageError> {
     let is_versioned = image.build.as_ref().is_some_and(|build| build.is_versioned);
-    let own_tag = image.build.as_ref().map(|build| build.image.tag.clone());
-    let names = names(image).filter(|_| !is_versioned).chain(own_tag);
+    let names = image.existing_names().into_iter();
     let mut found = names.map(|name| finder.find(&name)).find_map(Result::transpose).transpose()?;
 
     let policy = if is_versioned { PullPolicy::Never } else { mode.policy(image, permissions) };

@@ -93,7 +93,7 @@ impl RealPlatform {
         match *self {
             #[cfg(feature = "docker")]
             Self::Docker => {
-                Self::build_on_docker(plan)
+                crate::images::build_on_docker(plan)
                     .map_err(|error| PlatformError::Unavailable(plan.secrets.masked(&error)))?;
                 docker::run(plan, options, progress).map_err(convert!(docker, plan))
             }

@@ -29,35 +29,30 @@ pub(super) fn run(
     image.map(Some).ok_or_else(|| ImageUnavailable::Broken(missing()))
 }
 
+/// Builds the images of all versions of a plan with Docker, and leaves them there under their tags.
 #[cfg(feature = "docker")]
-impl crate::RealPlatform {
-    /// Builds the images of all versions of a plan with Docker, and leaves them there under their tags.
-    pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<(), String> {
-        let is_replaced = |name: &str| plan.image_replacements.iter().any(|it| it.unit == name);
-        let services =
-            plan.all_versions().filter_map(|it| it.compose()).flat_map(|it| &it.services);
-        let services =
-            services.filter(|it| !plan.permissions.forbids_builds && !is_replaced(&it.name));
-        let builds = services.filter_map(|it| it.wanted_image.build.as_ref());
-        let mut tags = std::collections::BTreeSet::new();
-        for build in builds.filter(|build| tags.insert(&build.image.tag)) {
-            let store = super::store().map_err(|error| error.to_string())?;
-            let finder = ImageFinder::new(store, Vec::new()).with_engines(vec!["docker".into()]);
-            let session =
-                finder.begin_build(&build.image.tag).map_err(|error| error.to_string())?;
-            let session = session.ok_or_else(|| {
+pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<(), String> {
+    let is_replaced = |name: &str| plan.image_replacements.iter().any(|it| it.unit == name);
+    let services = plan.all_versions().filter_map(|it| it.compose()).flat_map(|it| &it.services);
+    let services = services.filter(|it| !plan.permissions.forbids_builds && !is_replaced(&it.name));
+    let builds = services.filter_map(|it| it.wanted_image.build.as_ref());
+    let mut tags = std::collections::BTreeSet::new();
+    for build in builds.filter(|build| tags.insert(&build.image.tag)) {
+        let store = super::store().map_err(|error| error.to_string())?;
+        let finder = ImageFinder::new(store, Vec::new()).with_engines(vec!["docker".into()]);
+        let session = finder.begin_build(&build.image.tag).map_err(|error| error.to_string())?;
+        let session = session.ok_or_else(|| {
             format!(
                 "cannot build `{}`: install the `docker` command and Compose, and check that the \
                  daemon is running and that you have permission to use it",
                 build.image.service
             )
         })?;
-            run_steps(&session, build).map_err(
-                |(ImageUnavailable::Absent(reason) | ImageUnavailable::Broken(reason))| reason,
-            )?;
-        }
-        Ok(())
+        run_steps(&session, build).map_err(
+            |(ImageUnavailable::Absent(reason) | ImageUnavailable::Broken(reason))| reason,
+        )?;
     }
+    Ok(())
 }
 
 /// Builds an image after its bases.
