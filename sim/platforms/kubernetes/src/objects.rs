@@ -316,6 +316,15 @@ fn confine(object: &mut Value, label: &Value) {
             template["metadata"]["labels"][LABEL] = label.clone();
         }
     }
+    // The built-in classes preempt other pods, and a pod cannot override the policy of its class.
+    for path in POD_SPECS {
+        if let Some(Value::Object(pod)) = object.pointer_mut(path)
+            && let Some(class) = pod.get("priorityClassName").and_then(Value::as_str)
+            && ["system-cluster-critical", "system-node-critical"].contains(&class)
+        {
+            pod.retain(|key, _| !["priorityClassName", "priority"].contains(&key.as_str()));
+        }
+    }
     match object["kind"].as_str() {
         // With another policy, the cleanup would erase the storage.
         Some("PersistentVolume") => {
@@ -442,6 +451,11 @@ mod tests {
         assert_eq!(volume["spec"]["persistentVolumeReclaimPolicy"], "Retain");
         let class = confined(json!({"kind": "PriorityClass", "globalDefault": true}));
         assert!(class["globalDefault"] == false && class["preemptionPolicy"] == "Never");
+
+        let pod = |class| confined(json!({"spec": {"priorityClassName": class}}))["spec"].take();
+        assert_eq!(pod("system-cluster-critical"), json!({}));
+        assert_eq!(pod("system-node-critical"), json!({}));
+        assert_eq!(pod("own"), json!({"priorityClassName": "own"}));
     }
 
     #[test]
