@@ -37,7 +37,10 @@ def main():
     if version := os.environ["FROM"]:
         options.append(f"--from={fetch(version)}")
     outputs += ["--html", REPORTS / f"{command}.html", "--junit", REPORTS / "junit.xml"]
-    status = subprocess.call(["squall", command, *outputs, *options, "--", os.environ["SCENARIO"]])
+    # A Compose file may use a variable with the name of an input.
+    inputs = {"COMMAND", "SCENARIO", "OPTIONS", "FROM", "REPORTS", "FINDINGS"}
+    environment = {name: value for name, value in os.environ.items() if name not in inputs}
+    status = subprocess.call(["squall", command, *outputs, *options, "--", os.environ["SCENARIO"]], env=environment)
 
     problems = list(read(results.read_text(encoding="utf-8"))) if results.exists() else []
     for is_failure, title, message, scenario, location in problems:

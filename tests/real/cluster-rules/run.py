@@ -8,6 +8,7 @@ Squall orders the hooks itself on either platform. Needs Helm, PyYAML, the clust
 chart's image in Docker.
 """
 
+import functools
 import json
 import os
 import subprocess
@@ -56,8 +57,19 @@ def has_failures(variant, platform, expected):
     return is_expected
 
 
+@functools.cache
+def load_image() -> None:
+    """Gives the nodes the chart's image under its own name. Squall loads it under another."""
+    image = yaml.safe_load((HERE / "chart/values.yaml").read_text())["image"]
+    archive = subprocess.run(["docker", "save", image], stdout=subprocess.PIPE, check=True).stdout
+    for socket in Path("/var/lib/squall-cluster").glob("node-*/containerd.sock"):
+        command = ["ctr", "--address", str(socket), "--namespace", "k8s.io", "images", "import", "-"]
+        subprocess.run(command, input=archive, stdout=subprocess.DEVNULL, check=True)
+
+
 def helm_installs(values, timeout):
     """Returns true if `helm install` succeeds and the Deployment becomes ready."""
+    load_image()
     options = ["--namespace", NAMESPACE, "--timeout", timeout]
     settings = [f"--set={key}={value}" for key, value in values.items()]
     commands = [

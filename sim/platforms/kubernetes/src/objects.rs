@@ -282,10 +282,12 @@ fn for_each_container(object: &mut Value, mut change: impl FnMut(&mut Value)) {
 }
 
 fn use_loaded_images(object: &mut Value, tags: &BTreeMap<String, String>) {
+    // A pod's policy is immutable, and a step may give it an image that must be pulled.
+    let policy = if object["kind"] == "Pod" { "IfNotPresent" } else { "Never" };
     for_each_container(object, |container| {
         if let Some(tag) = container["image"].as_str().and_then(|image| tags.get(image)) {
             container["image"] = tag.as_str().into();
-            container["imagePullPolicy"] = "Never".into();
+            container["imagePullPolicy"] = policy.into();
         }
     });
 }
@@ -298,7 +300,11 @@ pub(crate) fn image_patch(object: &Value, names: &[&str]) -> Value {
         let containers = object.pointer(&list).and_then(Value::as_array).into_iter().flatten();
         let named = containers.filter(|it| names.iter().any(|name| it["name"] == *name));
         let entries = Vec::from_iter(named.map(|it| {
-            json!({"name": it["name"], "image": it["image"], "imagePullPolicy": it["imagePullPolicy"]})
+            let mut entry = json!({"name": it["name"], "image": it["image"]});
+            if object["kind"] != "Pod" {
+                entry["imagePullPolicy"] = it["imagePullPolicy"].clone();
+            }
+            entry
         }));
         if !entries.is_empty() {
             *list.split('/').skip(1).fold(&mut patch, |parent, key| &mut parent[key]) =

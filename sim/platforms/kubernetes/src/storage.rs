@@ -6,8 +6,11 @@ use serde_json::Value;
 
 use crate::objects::POD_SPECS;
 
-/// The annotation that marks the default StorageClass.
-const IS_DEFAULT: &str = "/metadata/annotations/storageclass.kubernetes.io~1is-default-class";
+/// The annotations that mark a default StorageClass.
+const IS_DEFAULT: [&str; 2] = [
+    "/metadata/annotations/storageclass.kubernetes.io~1is-default-class",
+    "/metadata/annotations/storageclass.beta.kubernetes.io~1is-default-class",
+];
 
 /// The annotation of a claim or a volume that takes precedence over its `storageClassName`.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
@@ -133,17 +136,23 @@ pub(crate) fn versions_with_default(versions: &[Vec<Value>]) -> usize {
     versions.iter().position(|objects| objects.iter().any(needs_default)).map_or(0, |it| it + 1)
 }
 
-/// Returns the name of the default StorageClass among `objects`.
+/// Returns the name of the default StorageClass among `objects`. Of several, Kubernetes selects the newest.
 pub(crate) fn default_class<'a>(objects: impl IntoIterator<Item = &'a Value>) -> Option<String> {
-    let is_default = |object: &&Value| object.pointer(IS_DEFAULT).is_some_and(|it| it == "true");
-    objects.into_iter().find(is_default).map(|class| name(class).to_owned())
+    let is_default = |object: &&Value| {
+        IS_DEFAULT.iter().any(|pointer| object.pointer(pointer).is_some_and(|it| it == "true"))
+    };
+    let classes = objects.into_iter().filter(is_default);
+    let newest = classes.max_by_key(|it| it["metadata"]["creationTimestamp"].as_str());
+    newest.map(|class| name(class).to_owned())
 }
 
 /// Makes `class` the default for the claims of `object`. A StorageClass stops being the default, because
 /// it would also apply to the claims of others.
 pub(crate) fn set_default_class(object: &mut Value, class: &str) {
-    if let Some(is_default) = object.pointer_mut(IS_DEFAULT) {
-        *is_default = "false".into();
+    for pointer in IS_DEFAULT {
+        if let Some(is_default) = object.pointer_mut(pointer) {
+            *is_default = "false".into();
+        }
     }
     for pointer in claims(object) {
         if let Some(claim) = object.pointer_mut(&pointer)

@@ -67,6 +67,11 @@ fn collect(plan: &ScenarioPlan, squall_version: &str) -> (Fingerprint, FileDetai
         fingerprint.insert(format!("image {name}"), digest);
     }
 
+    for name in &plan.permissions.variables {
+        let hash = std::env::var(name).map(|value| files::secret_hash(name, &value));
+        fingerprint.extend(hash.map(|hash| (format!("variable {name}"), hash)));
+    }
+    // The clients of a Rust test without project files need no permission.
     for client in &plan.scenario.clients {
         for name in client.environment_names() {
             // Other values come from files, which have their own hashes.

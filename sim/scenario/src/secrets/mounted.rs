@@ -157,11 +157,11 @@ impl SecretCollector {
     /// `invalid_credentials` and `cookie`, so the key of such a value is ignored.
     fn scan_entry(&mut self, key: &str, value: &str) {
         let value = value.trim();
+        let is_message = self.file_kind == FileKind::InDirectory && is_message(key, value);
         if self.file_kind == FileKind::Secret {
             self.add_setting(key, value);
         }
-        let is_ordinary =
-            self.file_kind != FileKind::Secret && (is_message(key, value) || is_version(value));
+        let is_ordinary = self.file_kind != FileKind::Secret && (is_message || is_version(value));
         if is_ordinary || is_word_of(key, value) {
             self.scan_setting("", value);
         } else if !is_reference(value) {
@@ -170,13 +170,13 @@ impl SecretCollector {
     }
 }
 
-/// Returns true for a sentence about a credential, such as `wrong_password: Wrong password`.
+/// Returns true for a sentence about its key, such as `wrong_password: Wrong password`.
 fn is_message(key: &str, value: &str) -> bool {
-    let is_subject = |word: &String| is_secret_name(word) || words(key).last() == Some(word);
+    let [_, .., subject] = &words(key)[..] else { return false };
     value.starts_with(char::is_uppercase)
         && value.contains(' ')
         && !value.contains(|c: char| c.is_ascii_digit())
-        && words(value).iter().any(is_subject)
+        && words(value).contains(subject)
 }
 
 /// Splits the text after a name into its value and the remainder: `= VALUE`, `: VALUE`, `>VALUE<`,

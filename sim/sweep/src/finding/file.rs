@@ -89,7 +89,7 @@ fn variables_help(source: &SweepScenario, scenario: &Scenario, path: &Path) -> O
     // A finding that is near its source reads the passwords of its commands from that file.
     let file = Path::new(&source.file);
     let is_near = directory(path) == directory(file)
-        || finding::directory(file).is_ok_and(|it| it == directory(path));
+        || finding::directory(file).is_ok_and(|it| Path::new(".").join(it) == directory(path));
     let reads_source = scenario.finding.is_some() && is_near && !has_options;
     base.missing_variables_help(scenario).filter(|_| !reads_source)
 }

@@ -37,9 +37,16 @@ pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<()
     let services = services.filter(|it| !plan.permissions.forbids_builds && !is_replaced(&it.name));
     let builds = services.filter_map(|it| it.wanted_image.build.as_ref());
     let mut tags = std::collections::BTreeSet::new();
-    for build in builds.filter(|build| tags.insert(&build.image.tag)) {
-        let store = super::store().map_err(|error| error.to_string())?;
-        let finder = ImageFinder::new(store, Vec::new()).with_engines(vec!["docker".into()]);
+    let builds = Vec::from_iter(builds.filter(|build| tags.insert(&build.image.tag)));
+    if builds.is_empty() {
+        return Ok(());
+    }
+
+    let store = super::store().map_err(|error| error.to_string())?;
+    let finder = ImageFinder::new(store, Vec::new()).with_engines(vec!["docker".into()]);
+    // A build removes the old tags of its service, except those that a session has locked.
+    let mut sessions = Vec::new();
+    for build in builds {
         let session = finder.begin_build(&build.image.tag).map_err(|error| error.to_string())?;
         let session = session.ok_or_else(|| {
             format!(
@@ -51,6 +58,7 @@ pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<()
         run_steps(&session, build).map_err(
             |(ImageUnavailable::Absent(reason) | ImageUnavailable::Broken(reason))| reason,
         )?;
+        sessions.push(session);
     }
     Ok(())
 }
