@@ -22,6 +22,9 @@ pub struct Verified {
     /// Whether the recovery from the faults was verified. `None` if no fault had an effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<bool>,
+    /// True if errors or unready containers remained, about as often as without faults.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_baseline_errors: bool,
     /// The other declared checks that passed, except for the expectations of experiments.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub checks: BTreeSet<String>,
@@ -42,6 +45,7 @@ impl Verified {
             *self.read_back.entry(write.clone()).or_default() += count;
         }
         self.recovery = self.recovery.into_iter().chain(other.recovery).min();
+        self.has_baseline_errors |= other.has_baseline_errors;
         self.checks.extend(other.checks.iter().cloned());
     }
 }
@@ -57,7 +61,12 @@ impl fmt::Display for Verified {
             count => parts.push(format!("{count} items created by {writes} were read back")),
         }
         if self.recovery == Some(true) {
-            parts.push("the system recovered from the faults".to_owned());
+            let rest = if self.has_baseline_errors {
+                ", apart from what also fails without them"
+            } else {
+                ""
+            };
+            parts.push(format!("the system recovered from the faults{rest}"));
         }
         if !self.checks.is_empty() {
             parts.push(format!("checks: {}", list_names(self.checks.iter().map(short), NAMES_MAX)));

@@ -10,6 +10,9 @@ use super::disturbance::{self, Disturbance, DisturbanceKind};
 use super::frequency::{self, Class, Frequency};
 use super::run::ONGOING;
 
+/// A client with more errors than this does not work.
+const BROKEN: Frequency = 2 * frequency::ALWAYS / 3;
+
 pub(super) struct Ending<'a> {
     run: &'a Run<'a>,
     disturbances: Vec<Disturbance<'a>>,
@@ -46,14 +49,19 @@ impl<'a> Ending<'a> {
     pub(super) fn broken(&self) -> BTreeSet<String> {
         let Self { run, last_us, .. } = *self;
         let last = self.disturbances.iter().filter(|it| it.to_us > last_us);
-        let mut successes_us = BTreeMap::new();
-        for request in run.requests.iter().filter(|it| !run.is_error(it)) {
-            successes_us.extend(disturbance::client(run, request).map(|it| (it, request.sent_us)));
+        let successes = run.requests.iter().filter(|it| !run.is_error(it));
+        let has_succeeded =
+            BTreeSet::from_iter(successes.filter_map(|it| disturbance::client(run, it)));
+        let mut errors = BTreeMap::<String, Frequency>::new();
+        for ((subject, error), frequency) in
+            frequency::measure(run, &self.disturbances, last_us..self.period_us.end)
+        {
+            *errors.entry(subject).or_default() += error.map_or(0, |_| frequency);
         }
 
         let broken = last.filter(|one| match one.kind {
             DisturbanceKind::Error(..) => {
-                successes_us.get(one.subject).is_some_and(|it| *it < last_us)
+                has_succeeded.contains(one.subject) && errors.get(one.subject) > Some(&BROKEN)
             }
             DisturbanceKind::Unready(pod)
                 if !pod.is_final && one.from_us < last_us && one.to_us == ONGOING =>

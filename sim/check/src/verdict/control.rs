@@ -47,8 +47,8 @@ pub struct ControlResult {
     pub(super) exiting_services: BTreeSet<String>,
     /// The services that were not ready, and each client's kinds of errors, at the end.
     pub(super) disturbed: Vec<(Class, Frequency)>,
-    /// The clients that had succeeded, and the services with a container that had been ready, if they did not
-    /// work at all in the last quiet seconds.
+    /// The clients that had succeeded and mostly failed in the last quiet seconds, and the services with a container
+    /// that had been ready and never was in them.
     pub(super) broken: BTreeSet<String>,
     serves: bool,
     /// Whether it has a declared check, and all of them passed.

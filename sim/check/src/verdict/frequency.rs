@@ -21,10 +21,11 @@ const MARGIN: Frequency = 50;
 
 const SECOND_US: u64 = 1_000_000;
 
-/// Returns the highest frequency that is about that of the baseline: twice as high, but at most halfway to
-/// all requests, or to one more container.
+/// Returns the highest frequency that is about that of the baseline. It is twice as high, but leaves at least a third
+/// of the baseline's successes, or of its time with one more ready container.
 pub(super) fn exempt(baseline: Frequency) -> Frequency {
-    baseline + baseline.min((baseline.next_multiple_of(ALWAYS) - baseline) / 2) + MARGIN
+    let all = baseline.max(1).next_multiple_of(ALWAYS);
+    (2 * baseline + MARGIN).min(all - (all - baseline) / 3)
 }
 
 /// Returns the frequency of each class in `all` that depends on the baseline, and occurs in `period_us`.

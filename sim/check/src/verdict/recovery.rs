@@ -80,7 +80,7 @@ pub(super) fn services_recover(run: &Run<'_>) -> CheckResult {
     match (violation, period.cause(|it| baseline.broken.contains(it.subject))) {
         (Some(violation), _) => CheckResult::Failed(vec![violation]),
         (None, Some(cause)) => CheckResult::NoAnswer(format!(
-            "{}; it also stops working without faults",
+            "{}; it does not keep working without faults either",
             period.violation(run, cause).detail
         )),
         (None, None) => CheckResult::Passed,

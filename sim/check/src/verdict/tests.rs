@@ -270,6 +270,8 @@ fn baseline_exempts_an_error_only_at_about_its_frequency() {
         ((1, 2), (2, 3), "passed"),
         ((1, 2), (1, 1), "failed services-recover"),
         ((4, 5), (1, 1), "failed services-recover"),
+        ((19, 20), (1, 1), "failed services-recover"),
+        ((9, 10), (9, 10), "inconclusive services-recover"),
     ] {
         let run = failing(Case::with_kill(170), after);
         assert_eq!(run.against(&failing(baseline(), before)), verdict, "{before:?} {after:?}");
@@ -359,6 +361,10 @@ fn pass_states_only_what_was_verified() {
         "checks: a"
     );
     assert_eq!(line(Case::with_kill(60).declared("a", Some(false))), "");
+    let Case { rules, mut record } = Case::with_kill(170).errors((5..170).step_by(25));
+    let control = ControlResult::new(&rules, &baseline().errors((5..170).step_by(25)).record);
+    apply(&rules, &mut record, |_| Ok::<_, ()>(control.clone())).unwrap();
+    assert!(record.summary.scope.verified.unwrap().has_baseline_errors);
     let mut unchecked = Case::with_kill(60);
     unchecked.rules.recovery = None;
     assert_eq!(line(unchecked), "only that the system starts");

@@ -2,7 +2,7 @@
 
 use squall_record::{Fault, Verified};
 
-use super::{CheckRow, Run};
+use super::{CheckRow, Run, is_quiet};
 
 /// `has_recovered` is true if `services-recover` was evaluated, and has passed.
 pub(super) fn find(run: &Run<'_>, has_recovered: bool) -> Verified {
@@ -13,6 +13,9 @@ pub(super) fn find(run: &Run<'_>, has_recovered: bool) -> Verified {
     let mut faults = run.record.events.iter().filter_map(|it| it.event.fault());
     let has_faults = faults.clone().next().is_some() && !summary.faults_had_no_effect;
     verified.recovery = has_faults.then(|| has_recovered && !faults.any(Fault::can_corrupt_data));
+
+    let period_us = run.record.quiet_period_us.clone().filter(|_| verified.recovery == Some(true));
+    verified.has_baseline_errors = period_us.is_some_and(|it| !is_quiet(run.rules, run.record, it));
 
     let declared = summary.invariants.iter().filter(|it| CheckRow::of(it).is_none());
     for check in declared.filter(|it| it.passed == Some(true)) {
