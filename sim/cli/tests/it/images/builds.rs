@@ -194,11 +194,11 @@ fn services_use_the_current_build_of_an_image_that_another_service_names() {
     let project = Project::new("build-shared");
     let compose = "services:
   api: {image: 'docker.io/library/app:latest', ports: ['80:8000']}
-  builder: {image: app, build: .}
+  builder: {image: app, build: {context: ., tags: ['app:dev']}}
   twin: {image: app, build: .}
   child: {build: {context: ., dockerfile: Child}}";
     project.write("compose.yaml", compose);
-    project.write("Child", "FROM app\n");
+    project.write("Child", "FROM app:dev\n");
     project.write("s.yaml", &SCENARIO.replace("compose.yaml", "compose.yaml, exclude: [builder]"));
     // Print the Dockerfile, which exists only during the build.
     let engine = fs::read_to_string(project.0.join("engine/docker")).unwrap();

@@ -162,6 +162,7 @@ fn builder_of<'a>(project: &'a ComposeProject, reference: &str) -> Option<&'a Se
         name.trim_prefix("docker.io/").trim_prefix("library/").trim_suffix(":latest")
     }
     let builders = project.builds().filter(|build| match &build.image {
+        _ if build.tags.iter().any(|tag| short(tag) == short(reference)) => true,
         Some(image) => short(image) == short(reference),
         // Compose v1 joins the parts of a default name with `_`.
         None => ["-", "_"]

@@ -25,6 +25,8 @@ pub struct ServiceBuild {
     pub(crate) service: String,
     /// The service's `image`.
     pub(crate) image: Option<String>,
+    /// The further names that Compose gives the image.
+    pub(crate) tags: Vec<String>,
     /// False if none of the service's profiles is active.
     pub(crate) is_active: bool,
     pub(crate) settings: ImageBuild,
@@ -77,6 +79,7 @@ impl ServiceBuild {
         Some(Self {
             service: service.name.clone(),
             image: service.image.as_ref().map(|image| image.value.clone()),
+            tags: serde_json::from_value(section["tags"].clone()).unwrap_or_default(),
             is_active,
             inline_dockerfile: service.inline_dockerfile.clone(),
             additional_contexts: entries(&section["additional_contexts"]),
