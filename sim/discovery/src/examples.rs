@@ -16,6 +16,8 @@ const PATHS_MAX: usize = 8;
 #[derive(Clone, Default)]
 pub struct Examples {
     pub requests: Vec<SourceRequest>,
+    /// The recorded writes that are not among `requests`.
+    pub omitted: Vec<squall_record::UncheckedRequest>,
     /// Replaces the search for an OpenAPI document.
     pub document: Option<ExampleDocument>,
     /// Plans whose workload is a test. Each is run first, and its requests are added to `requests`.

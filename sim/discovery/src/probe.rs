@@ -298,7 +298,7 @@ impl Prober<'_> {
     }
 
     /// Traces a request that works, and the first request of an entry point in any case. A
-    /// request that fails in any sample no longer counts as working.
+    /// request that fails twice in a row no longer counts as working.
     async fn measure(&self, probed: &mut ProbedPath) {
         let is_first = probed.path == self.entries[probed.entry].paths[0];
         let is_server_error = matches!(probed.result, Some(HttpResult::Status(500..)));
@@ -308,8 +308,13 @@ impl Prober<'_> {
         for _ in 0..samples {
             sleep(SAMPLE_INTERVAL).await;
             self.traffic.start_trace(CLIENT);
-            let sent = Instant::now();
+            let mut sent = Instant::now();
             self.send(probed).await;
+            // A server may have occasional errors.
+            if worked && !probed.works() {
+                sent = Instant::now();
+                self.send(probed).await;
+            }
             probed.latency = probed.latency.max(sent.elapsed());
             probed.traces.push(self.traffic.reached());
             if !probed.works() {

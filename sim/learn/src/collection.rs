@@ -19,7 +19,8 @@ pub(crate) const TRIED_MAX: usize = 10;
 const USED_MAX: usize = 4;
 
 /// The reason for which an update or a delete is not checked.
-pub(crate) const NOT_A_CREATION: &str = "taken for an update or a delete, and so not sent";
+pub(crate) const NOT_A_CREATION: &str =
+    "taken for an update or a delete, which the experiments do not send";
 
 /// The number of items to write, which exceeds common default page sizes.
 const ITEM_COUNT: usize = 26;

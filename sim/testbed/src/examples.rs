@@ -139,7 +139,10 @@ impl ProjectExamples {
             let text = if is_file { read(value)? } else { value.to_owned() };
             if let Err(not_openapi) = ApiDocument::parse("", value, &text) {
                 let requests = match parse_har(&text) {
-                    Some(requests) => requests,
+                    Some((requests, omitted)) => {
+                        self.examples.omitted.extend(omitted);
+                        requests
+                    }
                     None if text.contains("curl") => parse_curl(&text, &mut read)?,
                     None => return Err(format!("{not_openapi}; nor is it a HAR file")),
                 };

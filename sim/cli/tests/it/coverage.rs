@@ -71,7 +71,7 @@ fn every_format_states_what_was_verified_and_which_examples_were_not_checked() {
 
     let parts = [
         verified,
-        "PUT /orders/1, DELETE /orders/1: taken for an update or a delete, and so not sent",
+        "PUT /orders/1, DELETE /orders/1: taken for an update or a delete, which the experiments do not send",
         "POST /payments: it got status 200, but",
         "GET /stock: it checks no write, and fails before the first write: status 404",
     ];

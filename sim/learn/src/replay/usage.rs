@@ -13,7 +13,7 @@ use crate::step::RequestStep;
 use crate::url::path_only;
 
 pub(super) const UNLIKELY: &str =
-    "a request with a password or without data is sent only if no other example writes";
+    "a request with a password or without data is checked only if no other example writes";
 
 const PREPARES: &str = "it only prepares other writes, and its own effect is not read";
 

@@ -33,13 +33,26 @@ pub fn parse_curl(script: &str, read: ReadFile<'_>) -> Result<Vec<SourceRequest>
     let prefix = Regex::new(r"\A\s*\$ |(?m)^(\$ )?(export )?\w+=\$\(").expect("a valid pattern");
     let mut requests = Vec::new();
     for words in shell::split(&prefix.replace_all(script, ""))? {
-        let mut words = words.iter().map(String::as_str).skip_while(|word| *word == "$");
-        match words.next() {
-            Some("curl" | "curl.exe") => requests.push(request(&options(words)?, read)?),
-            Some(word) if word.starts_with('-') => {
+        let mut words = words
+            .iter()
+            .map(|word| word.as_str())
+            .skip_while(|word| is_in("$ do then else", word))
+            .peekable();
+        match words.peek().copied().unwrap_or_default() {
+            word if word.starts_with('-') => {
                 return Err("a line starts with an option; end the line before it with `\\`".into());
             }
+            client @ ("http" | "https" | "wget" | "xh") => {
+                return Err(format!("write the `{client}` command as a curl command"));
+            }
+            "echo" | "printf" | "which" | "command" | "type" => continue,
             _ => {}
+        }
+        // It can follow a keyword or a wrapper, such as `do`, `time` or `docker compose exec api`.
+        let is_curl =
+            |word: &str| matches!(word.rsplit(['/', '(']).next(), Some("curl" | "curl.exe"));
+        if words.any(is_curl) && words.peek().is_some() {
+            requests.push(request(&options(words)?, read)?);
         }
     }
     Ok(requests)

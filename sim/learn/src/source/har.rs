@@ -3,12 +3,15 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
+use squall_record::UncheckedRequest;
 
 use super::{SourceRequest, header, main_requests, portable};
 use crate::ExampleResponse;
+use crate::url::path_only;
 
-/// Returns the requests to the application, or `None` if `archive` is not a HAR file.
-pub fn parse_har(archive: &str) -> Option<Vec<SourceRequest>> {
+/// Returns the requests to the application, and the other writes to its site. Returns `None` if `archive` is not a
+/// HAR file.
+pub fn parse_har(archive: &str) -> Option<(Vec<SourceRequest>, Vec<UncheckedRequest>)> {
     let root: Value = serde_json::from_str(archive).ok()?;
     let mut entries = Vec::from_iter(root["log"]["entries"].as_array()?);
     entries.sort_by(|a, b| text(&a["startedDateTime"]).cmp(text(&b["startedDateTime"])));
@@ -17,7 +20,30 @@ pub fn parse_har(archive: &str) -> Option<Vec<SourceRequest>> {
     let page = requests.iter().find_map(|one| header(&one.request.headers, "referer"));
     let page = page.and_then(|url| SourceRequest::new("GET", url, Vec::new(), String::new()).ok());
     let page_site = page.as_ref().or(requests.first()).map(|one| site(&one.origin.host));
-    Some(main_requests(requests, |host| page_site == Some(site(host))))
+    let is_own = |host: &str| page_site == Some(site(host));
+
+    let writes = requests.iter().filter(|it| it.is_write() && is_own(&it.origin.host));
+    let writes = Vec::from_iter(writes.cloned());
+    let main = main_requests(requests, is_own);
+    let mut omitted = Vec::new();
+    for SourceRequest { origin, request } in writes.iter().filter(|it| !main.contains(it)) {
+        let reason = if main.iter().any(|it| it.origin == *origin) {
+            "it was recorded without a response".to_owned()
+        } else {
+            format!(
+                "it is for {}:{}, and the other writes are for another server",
+                origin.host, origin.port
+            )
+        };
+        let one = UncheckedRequest::new(
+            format!("{} {}", request.method, path_only(&request.path)),
+            reason,
+        );
+        if !omitted.contains(&one) {
+            omitted.push(one);
+        }
+    }
+    Some((main, omitted))
 }
 
 fn read_entry(entry: &Value) -> Option<SourceRequest> {

@@ -95,6 +95,15 @@ fn variables_become_placeholders_outside_single_quotes() {
 }
 
 #[test]
+fn curl_can_follow_a_keyword_or_a_wrapper() {
+    let script = "for i in 1; do curl x/a; done\nif time /usr/bin/curl x/b; then echo curl x; fi
+docker compose exec api curl x/c\n(curl x/d)\napt-get install curl";
+    let paths = Vec::from_iter(curl(script).unwrap().into_iter().map(|it| it.request.path));
+    assert_eq!(paths, ["/a", "/b", "/c", "/d"]);
+    assert!(curl("curl x\nhttp DELETE x/1").unwrap_err().contains("`http`"));
+}
+
+#[test]
 fn script_has_one_request_for_each_curl_command() {
     let script = "# Log in\nT=$(curl -d a x/login | jq -r .t)\n\n$ curl x/a && curl x/b; echo ok";
     let paths = Vec::from_iter(curl(script).unwrap().into_iter().map(|one| one.request.path));
@@ -157,7 +166,8 @@ fn har_keeps_the_requests_to_the_application() {
         entry("POST", "https://api.a.test/orders", 201, json!({})),
         entry("GET", "https://api.a.test/orders", 304, encoded),
     ];
-    let requests = parse_har(&json!({"log": {"entries": entries}}).to_string()).unwrap();
+    let (requests, omitted) = parse_har(&json!({"log": {"entries": entries}}).to_string()).unwrap();
+    assert_eq!(Vec::from_iter(omitted.iter().map(|it| &it.request)), ["POST /blocked"]);
     let [write, read] = &requests[..] else { panic!("{requests:?}") };
     assert_eq!((&*write.origin.host, &*write.request.path), ("api.a.test", "/orders"));
     let values = Vec::from_iter(write.request.headers.iter().map(|(_, value)| value.as_str()));

@@ -209,8 +209,8 @@ fn test_suite_with_several_users_failures_updates_and_deletes_yields_its_collect
         &unchecked.join("\n"),
         &[
             "POST /login is not checked: it only prepares other writes",
-            "PUT /orders/1 is not checked: taken for an update or a delete, and so not sent",
-            "DELETE /orders/1 is not checked: taken for an update or a delete, and so not sent",
+            "PUT /orders/1 is not checked: taken for an update or a delete, which the experiments do not send",
+            "DELETE /orders/1 is not checked: taken for an update or a delete, which the experiments do not send",
         ],
     );
     assert_run("bearer", &workload, true);
