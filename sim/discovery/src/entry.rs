@@ -91,7 +91,7 @@ pub(crate) fn is_valid_path(plan: &ScenarioPlan, path: &str) -> bool {
 /// Returns false for text with a variable, a wildcard or a secret.
 fn is_literal(plan: &ScenarioPlan, text: &str) -> bool {
     text.chars().all(|c| c.is_ascii_graphic() && !"$*{}^\\\"'".contains(c))
-        && plan.secrets.masked(text) == text
+        && !plan.secrets.has_credential(text)
 }
 
 impl EntryPoint {

@@ -231,7 +231,7 @@ fn startups(record: &RunRecord, pods: &Pods<'_>) -> BTreeMap<String, Duration> {
 /// Returns the names with a domain that each service looked up, and that no container has.
 fn third_parties(plan: &ScenarioPlan, record: &RunRecord) -> BTreeMap<String, Vec<String>> {
     let is_external = |name: &String| {
-        name.contains('.') && !name.ends_with(".local") && plan.secrets.masked(name) == *name
+        name.contains('.') && !name.ends_with(".local") && !plan.secrets.has_credential(name)
     };
     let mut all = record.unknown_names.clone();
     all.values_mut().for_each(|names| names.retain(is_external));

@@ -76,6 +76,13 @@ impl Secrets {
         self.edit(message, TextKind::Message).unwrap_or_else(|| message.to_owned())
     }
 
+    /// Returns true if `text` has a secret other than a long setting, such as the name of a queue.
+    pub fn has_credential(&self, text: &str) -> bool {
+        let patterns = self.patterns.values().flatten().filter(|it| it.is_setting);
+        let settings = BTreeSet::from_iter(patterns.map(|it| it.text.as_str()));
+        self.find(text, true).iter().any(|(range, _)| !settings.contains(&text[range.clone()]))
+    }
+
     /// Masks errors or warnings.
     pub fn mask_diagnostics(&self, diagnostics: &mut [Diagnostic]) {
         for Diagnostic { origin: _, message, help, kind, path } in diagnostics {

@@ -8,9 +8,10 @@ use super::names::is_secret_name;
 
 /// The arguments that precede a password but do not name it, by the start of the program's name.
 /// Other programs use the same options for other purposes.
-const PASSWORD_OPTIONS: [(&str, &str, PasswordForm); 6] = [
+const PASSWORD_OPTIONS: [(&str, &str, PasswordForm); 7] = [
     ("redis- valkey- keydb-", "-a requirepass masterauth", PasswordForm::Next),
     ("redis- valkey- keydb-", "auth AUTH", PasswordForm::AfterOptionalUser),
+    ("rabbitmqctl", "add_user change_password", PasswordForm::AfterOptionalUser),
     ("mysql mariadb sshpass", "-p", PasswordForm::Attached),
     ("mongo sshpass", "-p", PasswordForm::Next),
     ("sqlcmd mosquitto_", "-P", PasswordForm::Next),

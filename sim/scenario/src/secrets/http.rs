@@ -14,6 +14,7 @@ use super::Secrets;
 use super::collect::{SecretCollector, UNNAMED};
 use super::forms::tokens;
 use super::names::{is_credential_name, is_identifier_name};
+use super::settings::is_uuid;
 use super::variables::Credential;
 
 /// Shorter credentials are masked only where they are named, because they may be ordinary text.
@@ -81,8 +82,13 @@ impl Secrets {
         let masker = CredentialMasker::new();
         let mut values = Vec::new();
         for (headers, [path, body]) in requests {
+            // A saved request omits the headers that it does not need, but a replay command has them all.
+            let codes = headers.iter().filter(|(name, value)| {
+                name.starts_with("x-") && !is_identifier_name(name) && is_uuid(value)
+            });
+            values.extend(codes.map(|(_, value)| value.as_str()));
             let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
-            let texts = [(path, masker.in_url(path)), (body, masker.in_text(body))];
+            let texts = [(path, masker.in_url(path)), (body, masker.in_parameters(body, body))];
             for (text, found) in headers.chain(texts) {
                 values.extend(found.into_iter().map(|(range, _)| &text[range]));
             }
@@ -134,12 +140,16 @@ impl CredentialMasker {
 
     /// Returns the credentials in a URL, including tokens in parameters such as `key`.
     pub(super) fn in_url(&self, url: &str) -> Vec<Credential> {
-        let query = url.split_once('?').map_or("", |(_, query)| query);
+        self.in_parameters(url, url.split_once('?').map_or("", |(_, query)| query))
+    }
+
+    /// Returns the credentials in `text`, of which `query` is the part with parameters.
+    fn in_parameters(&self, text: &str, query: &str) -> Vec<Credential> {
         let parameters = query.split('&').filter_map(|pair| pair.split_once('='));
         let opaque = parameters.filter(|(name, value)| *name == "key" || is_opaque(name, value));
         let opaque = opaque.filter(|(_, value)| value.len() >= REPEATED_BYTES_MIN);
-        let mut found = self.in_text(url);
-        found.extend(opaque.map(|(name, value)| (range_in(url, value), name.to_owned())));
+        let mut found = self.in_text(text);
+        found.extend(opaque.map(|(name, value)| (range_in(text, value), name.to_owned())));
         found
     }
 

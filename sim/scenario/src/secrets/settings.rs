@@ -17,7 +17,7 @@ pub(super) fn opaque_parts(value: &str) -> Vec<&str> {
         let rest = value.split_once("://").map_or(value, |(_, rest)| rest);
         let path = rest.find(['/', '?']).map_or("", |start| &rest[start..]);
         let parts = path.split(['/', '?', '&', '=', ';', ',', '#']);
-        return parts.filter(|part| is_random(part) || is_uuid(part)).collect();
+        return parts.filter(|part| is_random(part) || is_uuid(part) || is_encoded(part)).collect();
     }
     let is_readable = is_one_word && (is_word(value) || is_quantity(value) || is_address(value));
     Vec::from_iter((value.len() >= LONG_VALUE_BYTES && !is_readable).then_some(value))
@@ -46,13 +46,21 @@ fn is_word(value: &str) -> bool {
 fn is_quantity(value: &str) -> bool {
     let is_numeric = value.starts_with(|c: char| c.is_ascii_digit() || c == '-')
         && value.chars().all(|c| c.is_ascii_digit() || "+-.,:_/dhmsTZ".contains(c));
-    (is_numeric || is_version(value)) && !has_long_run(value)
+    // A key may consist of groups of digits.
+    let is_key = value.split('-').all(|it| it.parse::<u32>().is_ok())
+        && value.matches(char::is_numeric).count() >= LONG_RUN_BYTES;
+    (is_numeric || is_version(value)) && !has_long_run(value) && !is_key
 }
 
 /// Returns true for a path, a host name, an image, an email address, or a list of them.
 fn is_address(value: &str) -> bool {
     let is_path = ["/", "./", "../", "~/"].iter().any(|start| value.starts_with(start));
-    (is_path || is_location(value))
+    let is_login = value.split_once(':').is_some_and(|(user, password)| {
+        !user.contains(['.', '/'])
+            && password.len() >= LONG_VALUE_BYTES
+            && !password.contains(['.', '/', ':', ','])
+    });
+    (is_path || (is_location(value) && (!is_login || value.starts_with("sha256:"))))
         && value.chars().all(|c| c.is_alphanumeric() || "-_./:,@*~[]".contains(c))
         && (value.contains("sha256:") || !is_random(value))
 }
@@ -65,6 +73,12 @@ fn has_long_run(text: &str) -> bool {
     text.split(|c: char| !c.is_alphanumeric()).any(|run| run.len() >= LONG_RUN_BYTES)
 }
 
-fn is_uuid(part: &str) -> bool {
+/// Returns true for percent-encoded Base64, as in a signed URL.
+fn is_encoded(part: &str) -> bool {
+    part.len() >= LONG_RUN_BYTES
+        && ["%2B", "%3D"].iter().any(|it| part.to_ascii_uppercase().contains(it))
+}
+
+pub(super) fn is_uuid(part: &str) -> bool {
     part.split('-').map(str::len).eq([8, 4, 4, 4, 12])
 }

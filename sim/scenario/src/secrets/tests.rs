@@ -284,6 +284,7 @@ fn passwords_in_commands_are_masked() {
         "redis-server --requirepass opensesame",
         "/usr/bin/mysql -popensesame visible",
         "curl -u visible:opensesame localhost",
+        "rabbitmqctl add_user visible opensesame",
         "tool --password opensesame visible",
         "PGPASSWORD=opensesame psql visible",
     ] {
@@ -324,7 +325,8 @@ fn ordinary_values_are_not_tokens() {
 #[test]
 fn long_values_of_environment_files_and_secrets_are_masked_whatever_their_names() {
     let secret = "example-pepper-value|correct horse battery|correcthorsebattery|Tr0ub4dor&3xyz\
-        |5f0c1d7e-9a3b-4c2d-8f0c-1d7e9a3b8c2d|83749201837492018374|/Zq8Lm2Vx9Rt4Kp7W+a=";
+        |5f0c1d7e-9a3b-4c2d-8f0c-1d7e9a3b8c2d|83749201837492018374|/Zq8Lm2Vx9Rt4Kp7W+a=\
+        |admin:examplebasicpw|4821-9930-1187-5524|https://a.example/b?sig=ab%2Bcd%2Fef12gh%3D";
     let readable = "production|notifications|1700000000000|2024-01-01T00:00:00Z|10.20.30.40:5432\
         |/var/lib/Shop/data|db.internal:5432,db2.internal:5432|config.settings.local|ann@example.com\
         |http://api:8000/v1/orders?limit=10|orders-worker";
@@ -475,6 +477,25 @@ fn password_of_a_command_is_not_saved_and_planning_restores_it() {
         assert_eq!(before, after);
         assert!(!before.1.contains("hunter"), "{before:?}");
     }
+}
+
+#[test]
+fn long_setting_is_not_a_credential() {
+    let variables = "TOPIC=order_history_v2\nDB_PASSWORD=opensesame";
+    let secrets = from_files(&[("compose.yaml", "services: {a: {image: a}}"), (".env", variables)]);
+    assert_eq!(secrets.masked("/order_history_v2"), "/${TOPIC}");
+    assert!(!secrets.has_credential("/order_history_v2") && secrets.has_credential("/opensesame"));
+}
+
+#[test]
+fn keys_in_forms_and_headers_of_examples_are_credentials() {
+    let uuid = "5f0c1d7e-9a3b-4c2d-8f0c-1d7e9a3b8c2d";
+    let secrets = |header: &str, body: &str| {
+        Secrets::of_requests([(&[(header.to_owned(), uuid.to_owned())][..], ["/", body])])
+    };
+    assert!(secrets("x-request-id", "name=tea").is_none());
+    assert!(secrets("x-access-code", "").is_some());
+    assert!(secrets("x-request-id", "name=tea&key=Xk29fLq81ZmPa7Rt55").is_some());
 }
 
 #[test]
