@@ -183,17 +183,17 @@ pub(crate) const COMMAND_PASSWORD: &str = "COMMAND_PASSWORD";
 /// The first key of every scenario file.
 pub const FIRST_KEY: &str = "scenario";
 
-/// Returns true if `text` is a scenario, which may be invalid: its first key is `scenario`, or its
-/// `system` names manifests.
+/// Returns true if `text` is a scenario, which may be invalid: its first key is `scenario`, it also has `system`, or
+/// its `system` names manifests.
 pub fn is_scenario(text: &str) -> bool {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let names_manifests = |root: YamlNode| {
-        let paths = root.get("system").and_then(|it| it.get("compose").or(it.get("kubernetes")));
-        paths.is_some_and(|paths| !matches!(paths.value, YamlValue::Map(_)))
+    let has_system = |root: YamlNode| {
+        let Some(system) = root.get("system") else { return false };
+        let paths = system.get("compose").or(system.get("kubernetes"));
+        root.get(FIRST_KEY).is_some()
+            || paths.is_some_and(|it| !matches!(it.value, YamlValue::Map(_)))
     };
-    has_first_key(text)
-        || (text.lines().any(|line| line.starts_with("system"))
-            && parse("", text).is_ok_and(names_manifests))
+    has_first_key(text) || (text.contains("system") && parse("", text).is_ok_and(has_system))
 }
 
 fn has_first_key(text: &str) -> bool {

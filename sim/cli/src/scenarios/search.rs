@@ -173,6 +173,17 @@ mod tests {
     }
 
     #[test]
+    fn scenario_is_found_in_any_style() {
+        for text in [
+            r#"{"scenario": "a", "system": {"compose": "c.yaml"}}"#,
+            "  scenario: a\n  system: {compose: c.yaml}",
+            "description: b\nscenario: a\nsystem: {compsoe: c.yaml}",
+        ] {
+            assert_eq!(search(|root| write(root, "a.yaml", text)).unwrap().len(), 1, "{text}");
+        }
+    }
+
+    #[test]
     fn dangling_link_or_link_to_an_outside_scenario_is_an_error() {
         for target in ["missing.yaml", "a.yaml", "../outside.yaml"] {
             let result = search(|root| {

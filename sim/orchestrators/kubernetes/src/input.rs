@@ -94,14 +94,14 @@ fn is_searched(path: &Path) -> bool {
     !path.is_symlink() && may_have_manifests(path)
 }
 
-/// Returns true if a JSON file is a Kubernetes object or list, or starts like one and is invalid.
+/// Returns true if a JSON file is a Kubernetes object or list, or is invalid and its first object starts like one.
 pub(super) fn is_json_manifest(text: &str) -> bool {
     const KEYS: [&str; 2] = ["\"apiVersion\"", "\"kind\""];
     if !KEYS.iter().all(|key| text.contains(key)) {
         return false;
     }
     let Ok(root) = serde_json::from_str::<serde_json::Value>(text) else {
-        let start = text.trim_start().trim_prefix('{').trim_start();
+        let start = text.split_once('{').map_or("", |(_, rest)| rest.trim_start());
         return KEYS.iter().any(|key| start.starts_with(key));
     };
     let has = |key: &str| root.get(key).is_some();
