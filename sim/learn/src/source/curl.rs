@@ -31,6 +31,7 @@ type ReadFile<'a> = &'a mut dyn FnMut(&str) -> Result<String, String>;
 pub fn parse_curl(script: &str, read: ReadFile<'_>) -> Result<Vec<SourceRequest>, String> {
     // A prompt, and the start of `TOKEN=$(curl … | jq .token)`.
     let prefix = Regex::new(r"\A\s*\$ |(?m)^(\$ )?(export )?\w+=\$\(").expect("a valid pattern");
+    let is_curl = |word: &str| matches!(word.rsplit(['/', '(']).next(), Some("curl" | "curl.exe"));
     let mut requests = Vec::new();
     for words in shell::split(&prefix.replace_all(script, ""))? {
         let mut words = words
@@ -46,11 +47,16 @@ pub fn parse_curl(script: &str, read: ReadFile<'_>) -> Result<Vec<SourceRequest>
                 return Err(format!("write the `{client}` command as a curl command"));
             }
             "echo" | "printf" | "which" | "command" | "type" => continue,
+            _ if words
+                .clone()
+                .take_while(|word| !is_curl(word))
+                .any(|word| is_in("install add", word)) =>
+            {
+                continue;
+            }
             _ => {}
         }
         // It can follow a keyword or a wrapper, such as `do`, `time` or `docker compose exec api`.
-        let is_curl =
-            |word: &str| matches!(word.rsplit(['/', '(']).next(), Some("curl" | "curl.exe"));
         if words.any(is_curl) && words.peek().is_some() {
             requests.push(request(&options(words)?, read)?);
         }
