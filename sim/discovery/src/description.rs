@@ -48,8 +48,9 @@ fn requests(found: &Discovery) -> String {
     }
     let urls = found.requests.iter().filter_map(|it| HttpUrl::parse(&it.url).ok());
     let reads = Vec::from_iter(urls.map(|url| format!("GET {}", url.path_only())));
+    let writes = if found.withholds_writes { "No write is sent." } else { "No write is known." };
     match list_names(reads.into_iter(), NAMED_MAX) {
-        reads if reads.is_empty() => "No write is known.".to_owned(),
-        reads => format!("Reads with {reads}. No write is known."),
+        reads if reads.is_empty() => writes.to_owned(),
+        reads => format!("Reads with {reads}. {writes}"),
     }
 }

@@ -99,6 +99,9 @@ pub struct Discovery {
     latency: Duration,
     /// True if the programs load so much code that a start costs as much as several experiments.
     pub has_expensive_start: bool,
+    /// True if writes are known, and the platform's permissions do not allow them.
+    #[serde(skip)]
+    withholds_writes: bool,
     /// What limits the result.
     notes: Vec<String>,
     /// The responses and logs of requests that failed. The scenario does not contain them.

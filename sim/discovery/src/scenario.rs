@@ -94,6 +94,7 @@ impl Discovery {
         let workload = std::mem::take(&mut found.workload);
         (found.workload.read_clients, found.workload.notes) =
             (workload.read_clients, workload.notes);
+        found.withholds_writes = self.has_writes();
         let reason = "on a real platform, writes are sent only with `--allow-writes`";
         let writes = workload.collections.into_iter().map(|(write, read)| {
             UncheckedRequest::new(format!("{write} with its read {read}"), reason)

@@ -85,6 +85,7 @@ pub(crate) fn select(
         write_calls: Vec::new(),
         replicas: Vec::new(),
         needs_datastores: false,
+        withholds_writes: false,
         entry_points,
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use serde_json::{Map, Value, json};
+use squall_record::UncheckedRequest;
 
 use crate::DerivedWorkload;
 use crate::access::ApiAccess;
@@ -71,6 +72,7 @@ pub(crate) fn workload(
         workload.writers.extend((!collection.is_slow).then(|| format!("write-{name}")));
         workload.invariants += &invariant(collection, is_concurrent);
         workload.notes.push(note(collection));
+        workload.unchecked.extend(unchecked_duplicates(collection));
     }
 
     workload.notes.extend(details);
@@ -222,6 +224,15 @@ fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
     text
 }
 
+fn unchecked_duplicates(collection: &VerifiedCollection) -> Option<UncheckedRequest> {
+    let reason = match &collection.read_back {
+        ReadBack { paging: Paging::ById(..), .. } => "a read by id cannot find them",
+        ReadBack { has_marked_items: true, .. } => "existing items have the same values",
+        _ => return None,
+    };
+    Some(UncheckedRequest::new(format!("duplicates of {}", collection.write.name()), reason))
+}
+
 fn note(collection: &VerifiedCollection) -> String {
     let VerifiedCollection { write, read_back, .. } = collection;
     let mut note = format!(
@@ -230,20 +241,9 @@ fn note(collection: &VerifiedCollection) -> String {
         read_back.path.key(),
         read_back.step.name()
     );
-    let limits = [
-        (matches!(read_back.paging, Paging::ById(..)), "a read by id cannot find duplicates"),
-        (
-            read_back.has_marked_items,
-            "duplicates are not checked, because existing items have the same values",
-        ),
-        (
-            collection.is_queued,
-            "an item is lost only if it is still missing after 70 min, because the status of a write is 202",
-        ),
-    ];
-    note.extend(
-        limits.iter().filter(|(applies, _)| *applies).map(|(_, limit)| format!("; {limit}")),
-    );
+    if collection.is_queued {
+        note += "; an item is lost only if it is still missing after 70 min, because the status of a write is 202";
+    }
     let status = collection.status.iter();
     note.extend(status.map(|it| format!("; each item must reach `{}: {}`", it.field, it.value)));
     note

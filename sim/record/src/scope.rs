@@ -106,8 +106,7 @@ impl Scope {
             list("not simulated:", &self.unsimulated),
             match self.unchecked.len() {
                 0 => None,
-                1 => Some("1 request not checked".to_owned()),
-                count => Some(format!("{count} requests not checked")),
+                count => Some(format!("{count} not checked")),
             },
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");

@@ -25,6 +25,9 @@ pub struct Verified {
     /// True if errors or unready containers remained, about as often as without faults.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_baseline_errors: bool,
+    /// True if a check has failed, and a saved finding accepts that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_accepted_failure: bool,
     /// The other declared checks that passed, except for the expectations of experiments.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub checks: BTreeSet<String>,
@@ -46,6 +49,7 @@ impl Verified {
         }
         self.recovery = self.recovery.into_iter().chain(other.recovery).min();
         self.has_baseline_errors |= other.has_baseline_errors;
+        self.has_accepted_failure |= other.has_accepted_failure;
         self.checks.extend(other.checks.iter().cloned());
     }
 }
@@ -71,11 +75,12 @@ impl fmt::Display for Verified {
         if !self.checks.is_empty() {
             parts.push(format!("checks: {}", list_names(self.checks.iter().map(short), NAMES_MAX)));
         }
-        f.write_str(&if parts.is_empty() {
-            "only that the system starts".into()
-        } else {
-            parts.join("; ")
-        })
+        if parts.is_empty() {
+            parts.push("only that the system starts".to_owned());
+        }
+        let start =
+            if self.has_accepted_failure { "apart from the accepted failures, " } else { "" };
+        write!(f, "{start}{}", parts.join("; "))
     }
 }
 

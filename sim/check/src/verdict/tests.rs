@@ -365,6 +365,15 @@ fn pass_states_only_what_was_verified() {
     let control = ControlResult::new(&rules, &baseline().errors((5..170).step_by(25)).record);
     apply(&rules, &mut record, |_| Ok::<_, ()>(control.clone())).unwrap();
     assert!(record.summary.scope.verified.unwrap().has_baseline_errors);
+    let mut accepting = Case::with_kill(60);
+    let check = squall_record::FailedCheck { what: "set".to_owned(), phase: None };
+    let accepted = squall_record::accepted::AcceptedFailure {
+        check,
+        file: String::new(),
+        reason: String::new(),
+    };
+    accepting.record.summary.accepted.push(accepted);
+    assert!(line(accepting).starts_with("apart from the accepted failures, "));
     let mut unchecked = Case::with_kill(60);
     unchecked.rules.recovery = None;
     assert_eq!(line(unchecked), "only that the system starts");

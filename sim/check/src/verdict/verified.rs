@@ -7,7 +7,8 @@ use super::{CheckRow, Run, is_quiet};
 /// `has_recovered` is true if `services-recover` was evaluated, and has passed.
 pub(super) fn find(run: &Run<'_>, has_recovered: bool) -> Verified {
     let summary = &run.record.summary;
-    let mut verified = Verified::default();
+    let mut verified =
+        Verified { has_accepted_failure: !summary.accepted.is_empty(), ..Verified::default() };
 
     // Damaged files exempt the clients and the readiness of all containers.
     let mut faults = run.record.events.iter().filter_map(|it| it.event.fault());
