@@ -367,11 +367,8 @@ fn pass_states_only_what_was_verified() {
     assert!(record.summary.scope.verified.unwrap().has_baseline_errors);
     let mut accepting = Case::with_kill(60);
     let check = squall_record::FailedCheck { what: "set".to_owned(), phase: None };
-    let accepted = squall_record::accepted::AcceptedFailure {
-        check,
-        file: String::new(),
-        reason: String::new(),
-    };
+    let accepted =
+        squall_record::AcceptedFailure { check, file: String::new(), reason: String::new() };
     accepting.record.summary.accepted.push(accepted);
     assert!(line(accepting).starts_with("apart from the accepted failures, "));
     let mut unchecked = Case::with_kill(60);
