@@ -194,8 +194,8 @@ fn services_use_the_current_build_of_an_image_that_another_service_names() {
     let project = Project::new("build-shared");
     let compose = "services:
   api: {image: 'docker.io/library/app:latest', ports: ['80:8000']}
-  builder: {image: app, build: {context: ., tags: ['app:dev']}}
-  twin: {image: app, build: .}
+  builder: {image: app, build: .}
+  twin: {image: app, build: {context: ., tags: ['app:dev']}}
   child: {build: {context: ., dockerfile: Child}}";
     project.write("compose.yaml", compose);
     project.write("Child", "FROM app:dev\n");
