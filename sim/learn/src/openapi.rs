@@ -52,7 +52,7 @@ pub async fn derive(
         writes::verify_all(document, &candidates, &access, &mut probe, &mut unchecked).await;
     let source =
         WorkloadSource { name: &document.source, origin: &document.origin, is_strict: true };
-    let workload = render::workload(&source, &access, &collections, probe.is_rate_limited, notes);
-    unchecked.extend(workload.unchecked.iter().cloned());
-    DerivedWorkload { anomalies: probe.anomalies, unchecked, ..workload }
+    let workload =
+        render::workload(&source, &access, &collections, probe.is_rate_limited, (notes, unchecked));
+    DerivedWorkload { anomalies: probe.anomalies, ..workload }
 }

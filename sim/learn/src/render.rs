@@ -40,9 +40,9 @@ pub(crate) fn workload(
     access: &ApiAccess,
     collections: &[VerifiedCollection],
     is_rate_limited: bool,
-    details: Vec<String>,
+    (details, unchecked): (Vec<String>, Vec<UncheckedRequest>),
 ) -> DerivedWorkload {
-    let mut workload = DerivedWorkload::default();
+    let mut workload = DerivedWorkload { unchecked, ..DerivedWorkload::default() };
     let writer = ClientWriter { source, access };
     if let Some(read) =
         access.protected_read.as_ref().filter(|_| !access.is_exclusive || collections.is_empty())

@@ -82,10 +82,10 @@ pub async fn derive_from_examples(
 
     let notes = collections.iter().filter_map(login_note).collect();
     let source = WorkloadSource { name: "the examples", origin, is_strict: false };
-    let workload = render::workload(&source, &access, &collections, probe.is_rate_limited, notes);
-    unchecked.extend(workload.unchecked.iter().cloned());
+    let workload =
+        render::workload(&source, &access, &collections, probe.is_rate_limited, (notes, unchecked));
     let read_paths = [usage.read_paths, write_paths.clone()].concat();
-    DerivedWorkload { anomalies: probe.anomalies, write_paths, read_paths, unchecked, ..workload }
+    DerivedWorkload { anomalies: probe.anomalies, write_paths, read_paths, ..workload }
 }
 
 struct Search<'a, T> {

@@ -52,16 +52,12 @@ impl<'a> Ending<'a> {
         let successes = run.requests.iter().filter(|it| !run.is_error(it));
         let has_succeeded =
             BTreeSet::from_iter(successes.filter_map(|it| disturbance::client(run, it)));
-        let mut errors = BTreeMap::<String, Frequency>::new();
-        for ((subject, error), frequency) in
-            frequency::measure(run, &self.disturbances, last_us..self.period_us.end)
-        {
-            *errors.entry(subject).or_default() += error.map_or(0, |_| frequency);
-        }
+        let frequencies = frequency::measure(run, &self.disturbances, last_us..self.period_us.end);
 
         let broken = last.filter(|one| match one.kind {
             DisturbanceKind::Error(..) => {
-                has_succeeded.contains(one.subject) && errors.get(one.subject) > Some(&BROKEN)
+                has_succeeded.contains(one.subject)
+                    && frequency::of_errors(&frequencies, one.subject) > BROKEN
             }
             DisturbanceKind::Unready(pod)
                 if !pod.is_final && one.from_us < last_us && one.to_us == ONGOING =>

@@ -23,9 +23,31 @@ const SECOND_US: u64 = 1_000_000;
 
 /// Returns the highest frequency that is about that of the baseline. It is twice as high, but leaves at least a third
 /// of the baseline's successes, or of its time with one more ready container.
-pub(super) fn exempt(baseline: Frequency) -> Frequency {
+fn exempt(baseline: Frequency) -> Frequency {
     let all = baseline.max(1).next_multiple_of(ALWAYS);
     (2 * baseline + MARGIN).min(all - (all - baseline) / 3)
+}
+
+/// Returns the frequency of all errors of a client.
+pub(super) fn of_errors(all: &BTreeMap<Class, Frequency>, client: &str) -> Frequency {
+    let own = all.iter().filter(|((subject, error), _)| subject == client && error.is_some());
+    own.map(|(_, frequency)| frequency).sum::<Frequency>().min(ALWAYS)
+}
+
+/// Returns a class of the baseline that it does not exempt, with both frequencies. Those are the client's totals if
+/// only they are too high.
+pub(super) fn excess(
+    all: &BTreeMap<Class, Frequency>,
+    baseline: &BTreeMap<Class, Frequency>,
+) -> Option<(Class, Frequency, Frequency)> {
+    let compared = all.iter().filter_map(|(class @ (subject, error), now)| {
+        let totals = error.map(|_| (of_errors(all, subject), of_errors(baseline, subject)));
+        let mut pairs = [(*now, *baseline.get(class)?)].into_iter().chain(totals);
+        let (now, before) = pairs.find(|(now, before)| *now > exempt(*before))?;
+        Some((class.clone(), now, before))
+    });
+    // An unready container often causes the errors.
+    compared.min_by_key(|((_, error), ..)| error.is_some())
 }
 
 /// Returns the frequency of each class in `all` that depends on the baseline, and occurs in `period_us`.

@@ -170,12 +170,7 @@ impl<'a> QuietPeriod<'a> {
         for start_us in starts_us.take_while(|it| *it <= last_us) {
             let all =
                 frequency::measure(run, &self.disturbances, start_us..start_us + self.quiet_us);
-            let compared = all.into_iter().filter_map(|(class, now)| {
-                let before = *baseline.get(&class)?;
-                (now > frequency::exempt(before)).then_some((class, now, before))
-            });
-            // Containers come first, as in `cause`.
-            last = Some(compared.min_by_key(|((_, error), ..)| error.is_some())?);
+            last = Some(frequency::excess(&all, baseline)?);
         }
 
         let (class, now, before) = last?;

@@ -285,6 +285,19 @@ fn baseline_exempts_an_error_only_at_about_its_frequency() {
 }
 
 #[test]
+fn baseline_exempts_several_kinds_of_errors_only_at_about_their_total_frequency() {
+    let failing = |run: Case, period: u64| {
+        let mut run = run.errors((6..170).filter(|at| at % period == 0));
+        let others = (6..170).filter(|at| at % period == 1);
+        others.for_each(|at| run.record.requests[at as usize] = status(at, 500));
+        run
+    };
+    let baseline = failing(baseline(), 4);
+    assert_eq!(failing(Case::with_kill(170), 4).against(&baseline), "passed");
+    assert_eq!(failing(Case::with_kill(170), 2).against(&baseline), "failed services-recover");
+}
+
+#[test]
 fn frequency_of_errors_does_not_depend_on_the_load_while_they_occur() {
     let bursts = |run: Case| run.errors((5..170).filter(|at| at % 20 < 2));
     let mut run = bursts(Case::with_kill(170));

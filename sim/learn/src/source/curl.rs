@@ -22,6 +22,9 @@ const FLAGS: &str = "basic compressed fail fail-with-body get globoff head http1
 const IGNORED: &str = "cacert connect-timeout cookie-jar dump-header max-redirs max-time output \
     retry retry-delay write-out";
 
+/// The prompt, keywords and wrappers that can precede a command.
+const PREFIXES: &str = "$ ! ( { do else env if sudo then time until while";
+
 const BOUNDARY: &str = "squall-form-boundary";
 
 type ReadFile<'a> = &'a mut dyn FnMut(&str) -> Result<String, String>;
@@ -34,30 +37,24 @@ pub fn parse_curl(script: &str, read: ReadFile<'_>) -> Result<Vec<SourceRequest>
     let is_curl = |word: &str| matches!(word.rsplit(['/', '(']).next(), Some("curl" | "curl.exe"));
     let mut requests = Vec::new();
     for words in shell::split(&prefix.replace_all(script, ""))? {
+        let is_prefix = |word: &&str| is_in(PREFIXES, word) || word.contains('=');
         let mut words = words
             .iter()
-            .map(|word| word.as_str())
-            .skip_while(|word| is_in("$ do then else", word))
-            .peekable();
-        match words.peek().copied().unwrap_or_default() {
+            .map(String::as_str)
+            .skip_while(|word| is_prefix(word) && !word.starts_with('-'));
+        let is_request = match words.next().unwrap_or_default() {
             word if word.starts_with('-') => {
                 return Err("a line starts with an option; end the line before it with `\\`".into());
             }
-            client @ ("http" | "https" | "wget" | "xh") => {
+            client @ ("http" | "https" | "xh") => {
                 return Err(format!("write the `{client}` command as a curl command"));
             }
-            "echo" | "printf" | "which" | "command" | "type" => continue,
-            _ if words
-                .clone()
-                .take_while(|word| !is_curl(word))
-                .any(|word| is_in("install add", word)) =>
-            {
-                continue;
+            "docker" | "docker-compose" | "kubectl" => {
+                words.any(|it| it == "exec") && words.any(is_curl)
             }
-            _ => {}
-        }
-        // It can follow a keyword or a wrapper, such as `do`, `time` or `docker compose exec api`.
-        if words.any(is_curl) && words.peek().is_some() {
+            word => is_curl(word),
+        };
+        if is_request {
             requests.push(request(&options(words)?, read)?);
         }
     }

@@ -27,7 +27,7 @@ pub fn parse_har(archive: &str) -> Option<(Vec<SourceRequest>, Vec<UncheckedRequ
     let main = main_requests(requests, is_own);
     let mut omitted = Vec::new();
     for SourceRequest { origin, request } in writes.iter().filter(|it| !main.contains(it)) {
-        let reason = if main.iter().any(|it| it.origin == *origin) {
+        let reason = if request.response.as_ref().is_none_or(|it| it.status < 200) {
             "it was recorded without a response".to_owned()
         } else {
             format!(

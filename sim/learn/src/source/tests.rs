@@ -97,7 +97,7 @@ fn variables_become_placeholders_outside_single_quotes() {
 #[test]
 fn curl_can_follow_a_keyword_or_a_wrapper() {
     let script = "for i in 1; do curl x/a; done\nif time /usr/bin/curl x/b; then echo curl x; fi
-docker compose exec api curl x/c\n(curl x/d)\napt-get install curl jq";
+docker compose exec api curl x/c\n(curl x/d)\napt-get install curl jq\nfor it in curl jq; do wget x; done";
     let paths = Vec::from_iter(curl(script).unwrap().into_iter().map(|it| it.request.path));
     assert_eq!(paths, ["/a", "/b", "/c", "/d"]);
     assert!(curl("curl x\nhttp DELETE x/1").unwrap_err().contains("`http`"));

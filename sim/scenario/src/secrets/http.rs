@@ -82,13 +82,8 @@ impl Secrets {
         let masker = CredentialMasker::new();
         let mut values = Vec::new();
         for (headers, [path, body]) in requests {
-            // A saved request omits the headers that it does not need, but a replay command has them all.
-            let codes = headers.iter().filter(|(name, value)| {
-                name.starts_with("x-") && !is_identifier_name(name) && is_uuid(value)
-            });
-            values.extend(codes.map(|(_, value)| value.as_str()));
             let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
-            let texts = [(path, masker.in_url(path)), (body, masker.in_parameters(body, body))];
+            let texts = [(path, masker.in_url(path)), (body, masker.in_body(body))];
             for (text, found) in headers.chain(texts) {
                 values.extend(found.into_iter().map(|(range, _)| &text[range]));
             }
@@ -132,7 +127,8 @@ impl CredentialMasker {
             return vec![(scheme_len(value)..value.len(), name.to_owned())];
         }
         let mut found = self.in_url(value);
-        if name != "content-type" && name != "user-agent" && is_opaque(name, value) {
+        let is_code = name.starts_with("x-") && !is_identifier_name(name) && is_uuid(value);
+        if is_code || (name != "content-type" && name != "user-agent" && is_opaque(name, value)) {
             found.push((0..value.len(), name.to_owned()));
         }
         found
@@ -140,16 +136,21 @@ impl CredentialMasker {
 
     /// Returns the credentials in a URL, including tokens in parameters such as `key`.
     pub(super) fn in_url(&self, url: &str) -> Vec<Credential> {
-        self.in_parameters(url, url.split_once('?').map_or("", |(_, query)| query))
-    }
-
-    /// Returns the credentials in `text`, of which `query` is the part with parameters.
-    fn in_parameters(&self, text: &str, query: &str) -> Vec<Credential> {
+        let query = url.split_once('?').map_or("", |(_, query)| query);
         let parameters = query.split('&').filter_map(|pair| pair.split_once('='));
         let opaque = parameters.filter(|(name, value)| *name == "key" || is_opaque(name, value));
         let opaque = opaque.filter(|(_, value)| value.len() >= REPEATED_BYTES_MIN);
-        let mut found = self.in_text(text);
-        found.extend(opaque.map(|(name, value)| (range_in(text, value), name.to_owned())));
+        let mut found = self.in_text(url);
+        found.extend(opaque.map(|(name, value)| (range_in(url, value), name.to_owned())));
+        found
+    }
+
+    /// Returns the credentials in the body of a request, which may be a form.
+    pub(super) fn in_body(&self, body: &str) -> Vec<Credential> {
+        let fields = body.split('&').filter_map(|pair| pair.split_once('='));
+        let keys = fields.filter(|(name, value)| is_key_field(name, value));
+        let mut found = self.in_text(body);
+        found.extend(keys.map(|(name, value)| (range_in(body, value), name.to_owned())));
         found
     }
 
@@ -227,6 +228,11 @@ impl CredentialMasker {
 /// Returns true for a random-looking value whose name is not that of an id.
 fn is_opaque(name: &str, value: &str) -> bool {
     !is_identifier_name(name) && !value.contains("://") && tokens(value).next().is_some()
+}
+
+/// Returns true for a field `key` whose value is a token, and not the key of an item.
+pub(super) fn is_key_field(name: &str, value: &str) -> bool {
+    name == "key" && is_opaque(name, value)
 }
 
 fn range_in(text: &str, part: &str) -> Range<usize> {

@@ -412,6 +412,7 @@ fn credentials_of_a_request_become_variables() {
         "URL', json: {a: [{password: '«PASSWORD=a\"b»'}], token: '${id}', secret: invented}",
         "URL', json: {query: 'mutation($password: String!) { a(token: \"«TOKEN=a1»\") }'}",
         "URL', json: {credentials: [{type: basic, value: '«CREDENTIALS=a b»'}]}",
+        "URL', form: {key: '«KEY=Xk29fLq81ZmPa7Rt55»'}",
         "URL', body: '<password>«PASSWORD=a b»</password>'",
         r#"URL', body: "name=\"password\"\r\n\r\n«PASSWORD=a b»\r\n--x""#,
     ] {
@@ -493,7 +494,7 @@ fn keys_in_forms_and_headers_of_examples_are_credentials() {
     let secrets = |header: &str, body: &str| {
         Secrets::of_requests([(&[(header.to_owned(), uuid.to_owned())][..], ["/", body])])
     };
-    assert!(secrets("x-request-id", "name=tea").is_none());
+    assert!(secrets("x-request-id", "key=greeting").is_none());
     assert!(secrets("x-access-code", "").is_some());
     assert!(secrets("x-request-id", "name=tea&key=Xk29fLq81ZmPa7Rt55").is_some());
 }

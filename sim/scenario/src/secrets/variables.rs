@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::Secrets;
 use super::forms::tokens;
-use super::http::CredentialMasker;
+use super::http::{CredentialMasker, is_key_field};
 use super::names::{is_common_word, is_credential_name, is_secret_name, words};
 use crate::ScenarioPlan;
 use crate::file::client::{BodyTemplate, ClientEnvironment, FlowRequest, is_environment_name};
@@ -214,7 +214,7 @@ impl RequestConcealer<'_> {
             }
         }
         match &mut request.body {
-            BodyTemplate::Text(text) => self.replace(text, self.masker.in_text(text)),
+            BodyTemplate::Text(text) => self.replace(text, self.masker.in_body(text)),
             BodyTemplate::Json(json) => self.json("", json),
             BodyTemplate::Form(fields) => {
                 fields.iter_mut().for_each(|(name, value)| self.field(name, value));
@@ -237,7 +237,7 @@ impl RequestConcealer<'_> {
     }
 
     fn field(&mut self, name: &str, value: &mut String) {
-        if is_credential_name(name) {
+        if is_credential_name(name) || is_key_field(name, value) {
             return self.replace(value, vec![(0..value.len(), name.to_owned())]);
         }
         // The value may be a GraphQL document, in which `password: String` is a declaration.

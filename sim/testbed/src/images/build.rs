@@ -36,8 +36,8 @@ pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<()
     let services = plan.all_versions().filter_map(|it| it.compose()).flat_map(|it| &it.services);
     let services = services.filter(|it| !plan.permissions.forbids_builds && !is_replaced(&it.name));
     let builds = services.filter_map(|it| it.wanted_image.build.as_ref());
-    let mut tags = std::collections::BTreeSet::new();
-    let builds = Vec::from_iter(builds.filter(|build| tags.insert(&build.image.tag)));
+    // Concurrent runs take the locks of the tags in the same order.
+    let builds = std::collections::BTreeMap::from_iter(builds.map(|it| (&it.image.tag, it)));
     if builds.is_empty() {
         return Ok(());
     }
@@ -46,7 +46,7 @@ pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<()
     let finder = ImageFinder::new(store, Vec::new()).with_engines(vec!["docker".into()]);
     // A build removes the old tags of its service, except those that a session has locked.
     let mut sessions = Vec::new();
-    for build in builds {
+    for build in builds.into_values() {
         let session = finder.begin_build(&build.image.tag).map_err(|error| error.to_string())?;
         let session = session.ok_or_else(|| {
             format!(
