@@ -53,6 +53,6 @@ pub async fn derive(
     let source =
         WorkloadSource { name: &document.source, origin: &document.origin, is_strict: true };
     let workload =
-        render::workload(&source, &access, &collections, probe.is_rate_limited, (notes, unchecked));
+        render::workload(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
     DerivedWorkload { anomalies: probe.anomalies, ..workload }
 }

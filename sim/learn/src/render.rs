@@ -40,7 +40,8 @@ pub(crate) fn workload(
     access: &ApiAccess,
     collections: &[VerifiedCollection],
     is_rate_limited: bool,
-    (details, unchecked): (Vec<String>, Vec<UncheckedRequest>),
+    details: Vec<String>,
+    unchecked: Vec<UncheckedRequest>,
 ) -> DerivedWorkload {
     let mut workload = DerivedWorkload { unchecked, ..DerivedWorkload::default() };
     let writer = ClientWriter { source, access };

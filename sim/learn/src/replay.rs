@@ -83,7 +83,7 @@ pub async fn derive_from_examples(
     let notes = collections.iter().filter_map(login_note).collect();
     let source = WorkloadSource { name: "the examples", origin, is_strict: false };
     let workload =
-        render::workload(&source, &access, &collections, probe.is_rate_limited, (notes, unchecked));
+        render::workload(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
     let read_paths = [usage.read_paths, write_paths.clone()].concat();
     DerivedWorkload { anomalies: probe.anomalies, write_paths, read_paths, ..workload }
 }

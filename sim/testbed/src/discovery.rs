@@ -87,11 +87,12 @@ impl DefaultScenario {
     pub fn scenario(&self, project: &Project, is_simulated: bool) -> Result<Scenario, Diagnostics> {
         let result = self.discovery.scenario(&self.plan, is_simulated);
         let mut scenario = result.map_err(|errors| self.plan.secrets.masked_errors(errors))?;
+        // Without examples, a URL can still have a secret from a health check or an OpenAPI document.
         let requests = scenario.clients.iter().flat_map(|it| it.requests());
-        let has_setting = requests
+        let has_secret = requests
             .map(|it| &it.url.value.path)
             .any(|path| self.plan.secrets.masked(path) != *path);
-        if has_setting || !project.selection.requests.is_empty() {
+        if has_secret || !project.selection.requests.is_empty() {
             self.plan.conceal_requests(&mut scenario, squall_learn::GENERATED_PASSWORD);
         }
         if project.selection.explore {

@@ -7,7 +7,7 @@ use squall_record::{State, micros};
 
 use super::Run;
 use super::disturbance::{self, Disturbance, DisturbanceKind};
-use super::frequency::{self, Class, Frequency};
+use super::frequency::{self, Class, Counted, Frequency};
 use super::run::ONGOING;
 
 /// A client with more errors than this does not work.
@@ -56,8 +56,8 @@ impl<'a> Ending<'a> {
 
         let broken = last.filter(|one| match one.kind {
             DisturbanceKind::Error(..) => {
-                has_succeeded.contains(one.subject)
-                    && frequency::of_errors(&frequencies, one.subject) > BROKEN
+                let errors = frequencies.get(&(one.subject.to_owned(), Counted::AllErrors));
+                has_succeeded.contains(one.subject) && errors > Some(&BROKEN)
             }
             DisturbanceKind::Unready(pod)
                 if !pod.is_final && one.from_us < last_us && one.to_us == ONGOING =>

@@ -2,7 +2,7 @@
 
 use squall_record::{Fault, HttpResult, Name, Pod, RequestRecord};
 
-use super::frequency::Class;
+use super::frequency::{Class, Counted};
 use super::run::{Exit, ONGOING};
 use super::{ExitRule, Run};
 
@@ -39,15 +39,17 @@ impl Disturbance<'_> {
         }
     }
 
-    /// Returns true if it does not count when the end of the baseline has its [`Self::class`] about as often.
+    /// Returns true if it does not count when the end of the baseline has its [`Self::classes`] about as often.
     pub(super) fn depends_on_baseline(&self) -> bool {
         !matches!(self.kind, DisturbanceKind::Exit(_))
     }
 
-    pub(super) fn class(&self) -> Class {
-        let error =
-            if let DisturbanceKind::Error(_, result) = self.kind { Some(result) } else { None };
-        (self.subject.to_owned(), error)
+    pub(super) fn classes(&self) -> impl Iterator<Item = Class> {
+        let counted = match self.kind {
+            DisturbanceKind::Error(_, result) => vec![Counted::Error(result), Counted::AllErrors],
+            _ => vec![Counted::Downtime],
+        };
+        counted.into_iter().map(|it| (self.subject.to_owned(), it))
     }
 }
 

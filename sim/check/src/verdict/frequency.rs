@@ -3,13 +3,22 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
 use squall_record::HttpResult;
 
 use super::Run;
 use super::disturbance::{self, Disturbance, DisturbanceKind};
 
-/// A service or a client and, for a request, the kind of error.
-pub(super) type Class = (String, Option<HttpResult>);
+/// A service or a client, and what is counted for it.
+pub(super) type Class = (String, Counted);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Counted {
+    /// The time in which a container is not ready, or a client sends nothing.
+    Downtime,
+    Error(HttpResult),
+    AllErrors,
+}
 
 /// A frequency in thousandths. It is a share of a client's requests, or a mean number of unready containers.
 pub(super) type Frequency = u32;
@@ -28,26 +37,17 @@ fn exempt(baseline: Frequency) -> Frequency {
     (2 * baseline + MARGIN).min(all - (all - baseline) / 3)
 }
 
-/// Returns the frequency of all errors of a client.
-pub(super) fn of_errors(all: &BTreeMap<Class, Frequency>, client: &str) -> Frequency {
-    let own = all.iter().filter(|((subject, error), _)| subject == client && error.is_some());
-    own.map(|(_, frequency)| frequency).sum::<Frequency>().min(ALWAYS)
-}
-
-/// Returns a class of the baseline that it does not exempt, with both frequencies. Those are the client's totals if
-/// only they are too high.
+/// Returns a class that is much more frequent in `all` than in `baseline`, with both frequencies.
 pub(super) fn excess(
-    all: &BTreeMap<Class, Frequency>,
+    all: BTreeMap<Class, Frequency>,
     baseline: &BTreeMap<Class, Frequency>,
 ) -> Option<(Class, Frequency, Frequency)> {
-    let compared = all.iter().filter_map(|(class @ (subject, error), now)| {
-        let totals = error.map(|_| (of_errors(all, subject), of_errors(baseline, subject)));
-        let mut pairs = [(*now, *baseline.get(class)?)].into_iter().chain(totals);
-        let (now, before) = pairs.find(|(now, before)| *now > exempt(*before))?;
-        Some((class.clone(), now, before))
+    let compared = all.into_iter().filter_map(|(class, now)| {
+        let before = *baseline.get(&class)?;
+        (now > exempt(before)).then_some((class, now, before))
     });
-    // An unready container often causes the errors.
-    compared.min_by_key(|((_, error), ..)| error.is_some())
+    // An unready container often causes the errors, and one kind of error explains their total.
+    compared.min_by_key(|((_, counted), ..)| *counted)
 }
 
 /// Returns the frequency of each class in `all` that depends on the baseline, and occurs in `period_us`.
@@ -79,7 +79,7 @@ pub(super) fn measure(
 
     let mut shares = BTreeMap::<Class, f64>::new();
     for one in overlapping {
-        *shares.entry(one.class()).or_default() += match one.kind {
+        let share = match one.kind {
             DisturbanceKind::Error(index, _) => {
                 let seconds = &counts[one.subject];
                 1.0 / (seconds[&second(run.requests[index].sent_us)] * seconds.len()) as f64
@@ -91,6 +91,7 @@ pub(super) fn measure(
                 duration_us as f64 / (to_us - from_us) as f64
             }
         };
+        one.classes().for_each(|class| *shares.entry(class).or_default() += share);
     }
     let round = |share: f64| (share * f64::from(ALWAYS)).round() as Frequency;
     shares.into_iter().map(|(class, share)| (class, round(share))).collect()

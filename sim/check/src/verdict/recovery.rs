@@ -9,7 +9,7 @@ use squall_units::Time;
 
 use super::disturbance::{self, Disturbance, DisturbanceKind};
 use super::exits::allow_exits;
-use super::frequency::{self, ALWAYS, Class, Frequency};
+use super::frequency::{self, ALWAYS, Class, Counted, Frequency};
 use super::run::without_message;
 use super::{CheckResult, Control, Controls, Recovery, Rules, Run};
 use crate::{seconds, us};
@@ -72,7 +72,9 @@ pub(super) fn services_recover(run: &Run<'_>) -> CheckResult {
     };
 
     let frequencies = BTreeMap::from_iter(baseline.disturbed.iter().cloned());
-    let counts = |it: &Disturbance<'_>| is_exit(it) || !frequencies.contains_key(&it.class());
+    let counts = |it: &Disturbance<'_>| {
+        is_exit(it) || it.classes().any(|class| !frequencies.contains_key(&class))
+    };
     let violation = match period.cause(counts) {
         Some(cause) => Some(period.violation(run, cause)),
         None => period.excess(run, &frequencies, counts),
@@ -170,16 +172,18 @@ impl<'a> QuietPeriod<'a> {
         for start_us in starts_us.take_while(|it| *it <= last_us) {
             let all =
                 frequency::measure(run, &self.disturbances, start_us..start_us + self.quiet_us);
-            last = Some(frequency::excess(&all, baseline)?);
+            last = Some(frequency::excess(all, baseline)?);
         }
 
         let (class, now, before) = last?;
-        let cause = self.disturbances.iter().filter(|it| it.class() == class);
+        let cause = self.disturbances.iter().filter(|it| it.classes().any(|it| it == class));
         let mut violation = self.violation(run, cause.max_by_key(|it| it.to_us)?);
-        if class.1.is_some() {
-            let [now, before] = [now, before].map(|it| (100 * it).div_ceil(ALWAYS));
-            violation.detail += &format!(" ({now}% of them, and {before}% without faults)");
-        }
+        let [now, before] = [now, before].map(|it| (100 * it).div_ceil(ALWAYS));
+        violation.detail += &match class.1 {
+            Counted::Downtime => String::new(),
+            Counted::Error(_) => format!(" ({now}% of them, and {before}% without faults)"),
+            Counted::AllErrors => format!(" ({now}% have an error, and {before}% without faults)"),
+        };
         Some(violation)
     }
 

@@ -297,6 +297,29 @@ fn baseline_exempts_several_kinds_of_errors_only_at_about_their_total_frequency(
     assert_eq!(failing(Case::with_kill(170), 2).against(&baseline), "failed services-recover");
 }
 
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(64))]
+
+    /// The baseline repeats one pattern of statuses, and another in its last seconds. Both have a success.
+    #[test]
+    fn no_baseline_exempts_a_client_that_never_succeeds_again(
+        patterns in proptest::array::uniform2(
+            proptest::collection::vec(proptest::sample::select(&[500, 503]), 1..4),
+        ),
+        change_s in 100..170u64,
+    ) {
+        let (mut baseline, mut run) = (baseline(), Case::with_kill(170));
+        for at in 6..170 {
+            let pattern = &patterns[usize::from(at >= change_s)];
+            if let Some(code) = pattern.get(at as usize % (pattern.len() + 1)) {
+                baseline.record.requests[at as usize] = status(at, *code);
+            }
+            run.record.requests[at as usize] = status(at, [500, 503][at as usize % 2]);
+        }
+        proptest::prop_assert_eq!(run.against(&baseline), "failed services-recover");
+    }
+}
+
 #[test]
 fn frequency_of_errors_does_not_depend_on_the_load_while_they_occur() {
     let bursts = |run: Case| run.errors((5..170).filter(|at| at % 20 < 2));

@@ -22,8 +22,8 @@ const FLAGS: &str = "basic compressed fail fail-with-body get globoff head http1
 const IGNORED: &str = "cacert connect-timeout cookie-jar dump-header max-redirs max-time output \
     retry retry-delay write-out";
 
-/// The prompt, keywords and wrappers that can precede a command.
-const PREFIXES: &str = "$ ! ( { do else env if sudo then time until while";
+/// After one of these words, `curl` is text or the name of a package.
+const MENTIONS: &str = "add command echo in install printf type which";
 
 const BOUNDARY: &str = "squall-form-boundary";
 
@@ -37,25 +37,26 @@ pub fn parse_curl(script: &str, read: ReadFile<'_>) -> Result<Vec<SourceRequest>
     let is_curl = |word: &str| matches!(word.rsplit(['/', '(']).next(), Some("curl" | "curl.exe"));
     let mut requests = Vec::new();
     for words in shell::split(&prefix.replace_all(script, ""))? {
-        let is_prefix = |word: &&str| is_in(PREFIXES, word) || word.contains('=');
-        let mut words = words
-            .iter()
-            .map(String::as_str)
-            .skip_while(|word| is_prefix(word) && !word.starts_with('-'));
-        let is_request = match words.next().unwrap_or_default() {
-            word if word.starts_with('-') => {
+        let words = Vec::from_iter(words.iter().map(String::as_str).skip_while(|it| *it == "$"));
+        let is_wget_write =
+            || words.iter().any(|it| it.starts_with("--post-") || it.starts_with("--method"));
+        match words[..] {
+            [word, ..] if word.starts_with('-') => {
                 return Err("a line starts with an option; end the line before it with `\\`".into());
             }
-            client @ ("http" | "https" | "xh") => {
+            [client @ ("http" | "https" | "wget" | "xh"), ..]
+                if client != "wget" || is_wget_write() =>
+            {
                 return Err(format!("write the `{client}` command as a curl command"));
             }
-            "docker" | "docker-compose" | "kubectl" => {
-                words.any(|it| it == "exec") && words.any(is_curl)
-            }
-            word => is_curl(word),
-        };
-        if is_request {
-            requests.push(request(&options(words)?, read)?);
+            _ => {}
+        }
+        // It can follow any keyword or wrapper, such as `do`, `timeout 5` or `docker compose exec api`.
+        if let Some(index) = words.iter().position(|it| is_curl(it) || is_in(MENTIONS, it))
+            && is_curl(words[index])
+            && (index == 0 || index + 1 < words.len())
+        {
+            requests.push(request(&options(words[index + 1..].iter().copied())?, read)?);
         }
     }
     Ok(requests)

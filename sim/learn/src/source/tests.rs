@@ -97,9 +97,11 @@ fn variables_become_placeholders_outside_single_quotes() {
 #[test]
 fn curl_can_follow_a_keyword_or_a_wrapper() {
     let script = "for i in 1; do curl x/a; done\nif time /usr/bin/curl x/b; then echo curl x; fi
-docker compose exec api curl x/c\n(curl x/d)\napt-get install curl jq\nfor it in curl jq; do wget x; done";
+docker compose exec api curl x/c\n(curl x/d)\napt-get install curl jq\nfor it in curl jq; do wget x; done
+sudo -E timeout 5 curl x/e\ndocker compose exec api apk add curl jq\nsudo -u postgres psql";
     let paths = Vec::from_iter(curl(script).unwrap().into_iter().map(|it| it.request.path));
-    assert_eq!(paths, ["/a", "/b", "/c", "/d"]);
+    assert_eq!(paths, ["/a", "/b", "/c", "/d", "/e"]);
+    assert!(curl("curl x\nwget --post-data a=b x").unwrap_err().contains("`wget`"));
     assert!(curl("curl x\nhttp DELETE x/1").unwrap_err().contains("`http`"));
 }
 

@@ -40,6 +40,9 @@ const FIELD: &str = r#"(?x-u)
 /// A JSON Web Token, or the password in a URL or in `app:PASSWORD@tcp(db)/app`.
 const UNNAMED_CREDENTIAL: &str = r"(?-u:\b(eyJ[\w-]{8,}(?:\.[\w-]*){0,4}))|://[^\s/:@]*:([^\s/@]+)@|(?-u:\w):([^\s:]+)@(?:tcp|unix)\(";
 
+/// The value of the field `key` of a form or of a JSON object.
+const KEY_FIELD: &str = r#"(?:(?:^|&)key=|"key"\s*:\s*")([^&"]+)"#;
+
 /// Replaces credentials with `***`, both where they are named and wherever else their values occur
 /// in the exchanges. The project's own secrets are masked later, with the rest of the record.
 pub fn mask_credentials(exchanges: &mut BTreeMap<usize, HttpExchange>) {
@@ -83,7 +86,9 @@ impl Secrets {
         let mut values = Vec::new();
         for (headers, [path, body]) in requests {
             let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
-            let texts = [(path, masker.in_url(path)), (body, masker.in_body(body))];
+            // A scenario needs the other opaque fields of a form, but a replay command can omit them.
+            let in_body = [masker.in_body(body), opaque_parameters(body, body)].concat();
+            let texts = [(path, masker.in_url(path)), (body, in_body)];
             for (text, found) in headers.chain(texts) {
                 values.extend(found.into_iter().map(|(range, _)| &text[range]));
             }
@@ -101,15 +106,16 @@ impl Secrets {
 pub(super) struct CredentialMasker {
     field: Regex,
     unnamed: Regex,
+    key: Regex,
     /// The masked values that are long enough to be masked everywhere.
     found: SecretCollector,
 }
 
 impl CredentialMasker {
     pub(super) fn new() -> Self {
-        let [field, unnamed] = [FIELD, UNNAMED_CREDENTIAL]
+        let [field, unnamed, key] = [FIELD, UNNAMED_CREDENTIAL, KEY_FIELD]
             .map(|pattern| Regex::new(pattern).expect("a valid pattern"));
-        Self { field, unnamed, found: SecretCollector::default() }
+        Self { field, unnamed, key, found: SecretCollector::default() }
     }
 
     /// Returns the credentials in a header of a request.
@@ -137,20 +143,15 @@ impl CredentialMasker {
     /// Returns the credentials in a URL, including tokens in parameters such as `key`.
     pub(super) fn in_url(&self, url: &str) -> Vec<Credential> {
         let query = url.split_once('?').map_or("", |(_, query)| query);
-        let parameters = query.split('&').filter_map(|pair| pair.split_once('='));
-        let opaque = parameters.filter(|(name, value)| *name == "key" || is_opaque(name, value));
-        let opaque = opaque.filter(|(_, value)| value.len() >= REPEATED_BYTES_MIN);
-        let mut found = self.in_text(url);
-        found.extend(opaque.map(|(name, value)| (range_in(url, value), name.to_owned())));
-        found
+        [self.in_text(url), opaque_parameters(url, query)].concat()
     }
 
-    /// Returns the credentials in the body of a request, which may be a form.
+    /// Returns the credentials in the body of a request.
     pub(super) fn in_body(&self, body: &str) -> Vec<Credential> {
-        let fields = body.split('&').filter_map(|pair| pair.split_once('='));
-        let keys = fields.filter(|(name, value)| is_key_field(name, value));
+        let values = self.key.captures_iter(body).filter_map(|it| it.get(1));
+        let keys = values.filter(|it| is_key_field("key", it.as_str()));
         let mut found = self.in_text(body);
-        found.extend(keys.map(|(name, value)| (range_in(body, value), name.to_owned())));
+        found.extend(keys.map(|it| (it.range(), "key".to_owned())));
         found
     }
 
@@ -223,6 +224,14 @@ impl CredentialMasker {
             self.found.values.insert(value.to_owned(), UNNAMED.to_owned());
         }
     }
+}
+
+/// Returns the parameters that may be tokens. `query` is a part of `text`.
+fn opaque_parameters(text: &str, query: &str) -> Vec<Credential> {
+    let parameters = query.split('&').filter_map(|pair| pair.split_once('='));
+    let opaque = parameters.filter(|(name, value)| *name == "key" || is_opaque(name, value));
+    let opaque = opaque.filter(|(_, value)| value.len() >= REPEATED_BYTES_MIN);
+    opaque.map(|(name, value)| (range_in(text, value), name.to_owned())).collect()
 }
 
 /// Returns true for a random-looking value whose name is not that of an id.

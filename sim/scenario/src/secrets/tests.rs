@@ -494,9 +494,14 @@ fn keys_in_forms_and_headers_of_examples_are_credentials() {
     let secrets = |header: &str, body: &str| {
         Secrets::of_requests([(&[(header.to_owned(), uuid.to_owned())][..], ["/", body])])
     };
-    assert!(secrets("x-request-id", "key=greeting").is_none());
+    assert!(secrets("x-request-id", "name=tea&key=a").is_none());
     assert!(secrets("x-access-code", "").is_some());
-    assert!(secrets("x-request-id", "name=tea&key=Xk29fLq81ZmPa7Rt55").is_some());
+    let token = "Xk29fLq81ZmPa7Rt55";
+    for body in
+        [format!("a=b&code={token}"), format!("key={uuid}"), format!(r#"{{"key": "{token}"}}"#)]
+    {
+        assert!(secrets("x-request-id", &body).is_some(), "{body}");
+    }
 }
 
 #[test]
@@ -516,5 +521,36 @@ fn masked_command_is_the_same_after_its_variable_is_defined() {
     let keys = "phases: [{phase: p, workload: {service: a, command: t --password hunter-1}}]";
     for dotenv in ["", "TEST_PASSWORD=hunter-1"] {
         assert_eq!(plan(keys, dotenv).0.secrets.masked("t hunter-1"), "t ***");
+    }
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(64))]
+
+    #[test]
+    fn password_is_masked_in_every_form_of_an_address(
+        password in "[A-Za-z]{4}[0-9][A-Za-z0-9_-]{5,20}",
+        form in proptest::sample::select(&[
+            "postgres://app:*@db/app",
+            "redis://:*@cache:6379",
+            "app:*@tcp(db)/app",
+            "host=db password=* user=app",
+            "Server=db;Password=*;Database=app",
+        ]),
+    ) {
+        let secrets = from_variables(&[("STORE", &form.replace('*', &password))]);
+        let line = format!("é rejected {password}.");
+        proptest::prop_assert!(!secrets.masked(&line).contains(&password));
+    }
+
+    #[test]
+    fn any_request_or_variable_is_scanned_without_a_panic(
+        text in r#"(password|key|token|://|@tcp\(|Bearer |<|/>|\$\{|[=:&?@"'\\ {}é\n]|Xk29fLq81Zm){0,16}"#,
+    ) {
+        let headers = ["cookie", "authorization", "x-a"].map(|name| (name.to_owned(), text.clone()));
+        let of_request = Secrets::of_requests([(&headers[..], [&*text, &*text])]);
+        for secrets in of_request.into_iter().chain([from_variables(&[("A", &text), ("PW", &text)])]) {
+            drop(secrets.masked(&text));
+        }
     }
 }
