@@ -32,6 +32,10 @@ pub(super) const UNNAMED: &str = "***";
 /// considered key material.
 const TOKEN_BYTES_MIN: usize = 16;
 
+/// After references have added this much to a file, only its literal text is scanned. It is Linux's default limit
+/// for the environment of a process.
+const EXPANDED_BYTES_MAX: usize = 2 << 20;
+
 impl Secrets {
     /// Collects the secrets of a scenario, of the files that planning has read, and of the planned
     /// system, if planning succeeded.
@@ -291,7 +295,7 @@ impl SecretCollector {
     /// Scans the `NAME=VALUE` lines of an environment file, a script or a Dockerfile, and returns
     /// the variables.
     fn scan_assignments(&mut self, text: &str, is_env_file: bool) -> BTreeMap<String, String> {
-        let mut found = BTreeMap::new();
+        let (mut found, mut expanded_bytes) = (BTreeMap::new(), 0);
         // In other files, a quoted value that spans lines can contain further assignments.
         let lines = env_entries(text).flat_map(|(_, entry)| {
             [entry].into_iter().chain(entry.lines().skip(1).filter(|_| !is_env_file))
@@ -307,10 +311,11 @@ impl SecretCollector {
                 continue;
             }
             let mut visible = BTreeMap::new();
-            if line.contains('$') {
+            if line.contains('$') && expanded_bytes <= EXPANDED_BYTES_MAX {
                 visible.extend(found.clone().into_iter().chain(self.variables.clone()));
             }
             for (name, value) in env_file(line, &visible).unwrap_or_default() {
+                expanded_bytes += value.len().saturating_sub(line.len());
                 self.scan_variable(&name, &value);
                 found.insert(name, value);
             }
