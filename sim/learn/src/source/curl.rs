@@ -22,8 +22,8 @@ const FLAGS: &str = "basic compressed fail fail-with-body get globoff head http1
 const IGNORED: &str = "cacert connect-timeout cookie-jar dump-header max-redirs max-time output \
     retry retry-delay write-out";
 
-/// After one of these words, `curl` is text or the name of a package.
-const MENTIONS: &str = "add command echo in install printf type which";
+/// After one of these words, the name of a client is text or a package.
+const MENTIONS: &str = "add echo install printf";
 
 const BOUNDARY: &str = "squall-form-boundary";
 
@@ -34,32 +34,45 @@ type ReadFile<'a> = &'a mut dyn FnMut(&str) -> Result<String, String>;
 pub fn parse_curl(script: &str, read: ReadFile<'_>) -> Result<Vec<SourceRequest>, String> {
     // A prompt, and the start of `TOKEN=$(curl … | jq .token)`.
     let prefix = Regex::new(r"\A\s*\$ |(?m)^(\$ )?(export )?\w+=\$\(").expect("a valid pattern");
-    let is_curl = |word: &str| matches!(word.rsplit(['/', '(']).next(), Some("curl" | "curl.exe"));
     let mut requests = Vec::new();
     for words in shell::split(&prefix.replace_all(script, ""))? {
         let words = Vec::from_iter(words.iter().map(String::as_str).skip_while(|it| *it == "$"));
-        let is_wget_write =
-            || words.iter().any(|it| it.starts_with("--post-") || it.starts_with("--method"));
-        match words[..] {
-            [word, ..] if word.starts_with('-') => {
-                return Err("a line starts with an option; end the line before it with `\\`".into());
+        if words.first().is_some_and(|it| it.starts_with('-')) {
+            return Err("a line starts with an option; end the line before it with `\\`".into());
+        }
+        match find_client(&words) {
+            Some(("curl", arguments)) => {
+                requests.push(request(&options(arguments.iter().copied())?, read)?);
             }
-            [client @ ("http" | "https" | "wget" | "xh"), ..]
-                if client != "wget" || is_wget_write() =>
-            {
+            Some((client, _)) => {
                 return Err(format!("write the `{client}` command as a curl command"));
             }
-            _ => {}
-        }
-        // It can follow any keyword or wrapper, such as `do`, `timeout 5` or `docker compose exec api`.
-        if let Some(index) = words.iter().position(|it| is_curl(it) || is_in(MENTIONS, it))
-            && is_curl(words[index])
-            && (index == 0 || index + 1 < words.len())
-        {
-            requests.push(request(&options(words[index + 1..].iter().copied())?, read)?);
+            None => {}
         }
     }
     Ok(requests)
+}
+
+/// Returns the HTTP client that a command runs, and its arguments. It can follow any keyword or wrapper, such as
+/// `do`, `timeout 5` or `docker compose exec api`.
+fn find_client<'a>(words: &'a [&'a str]) -> Option<(&'a str, &'a [&'a str])> {
+    let mut candidates = words.iter().take_while(|it| !is_in(MENTIONS, it)).enumerate();
+    candidates.find_map(|(index, word)| {
+        let command = word.rsplit('(').next().filter(|it| !it.contains('='))?;
+        let client = command.rsplit('/').next()?.trim_end_matches(".exe");
+        let arguments = &words[index + 1..];
+        let has_option = |prefix: &str| arguments.iter().any(|it| it.starts_with(prefix));
+        let has_url = arguments.iter().any(|it| it.contains(['/', ':', '$']) || *it == "localhost");
+        let is_request = match client {
+            // The first word may be the name of an image.
+            "curl" if arguments.first() == Some(&"curl") => false,
+            "curl" => index == 0 || has_url || has_option("-"),
+            "http" | "https" | "xh" => command == client && (index == 0 || has_url),
+            "wget" => has_option("--post-") || has_option("--method"),
+            _ => false,
+        };
+        is_request.then_some((client, arguments))
+    })
 }
 
 /// Returns the long name and the value of each option.

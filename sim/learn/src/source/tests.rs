@@ -98,11 +98,13 @@ fn variables_become_placeholders_outside_single_quotes() {
 fn curl_can_follow_a_keyword_or_a_wrapper() {
     let script = "for i in 1; do curl x/a; done\nif time /usr/bin/curl x/b; then echo curl x; fi
 docker compose exec api curl x/c\n(curl x/d)\napt-get install curl jq\nfor it in curl jq; do wget x; done
-sudo -E timeout 5 curl x/e\ndocker compose exec api apk add curl jq\nsudo -u postgres psql";
+sudo -E timeout 5 curl x/e\ndocker compose exec api apk add curl jq\nsudo -u postgres psql
+command curl x/f\ndocker run curlimages/curl curl x/g\nCURL=/usr/bin/curl\nhash curl jq
+if [ -x /usr/bin/curl ]; then command -v curl; fi\nUse curl to create an order";
     let paths = Vec::from_iter(curl(script).unwrap().into_iter().map(|it| it.request.path));
-    assert_eq!(paths, ["/a", "/b", "/c", "/d", "/e"]);
+    assert_eq!(paths, ["/a", "/b", "/c", "/d", "/e", "/f", "/g"]);
     assert!(curl("curl x\nwget --post-data a=b x").unwrap_err().contains("`wget`"));
-    assert!(curl("curl x\nhttp DELETE x/1").unwrap_err().contains("`http`"));
+    assert!(curl("curl x\ntime http DELETE x/1").unwrap_err().contains("`http`"));
 }
 
 #[test]

@@ -87,7 +87,11 @@ impl Secrets {
         for (headers, [path, body]) in requests {
             let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
             // A scenario needs the other opaque fields of a form, but a replay command can omit them.
-            let in_body = [masker.in_body(body), opaque_parameters(body, body)].concat();
+            let mut in_body = opaque_parameters(body, body);
+            in_body.retain(|(range, _)| {
+                !body[range.clone()].bytes().all(|it| it.is_ascii_lowercase())
+            });
+            in_body.extend(masker.in_body(body));
             let texts = [(path, masker.in_url(path)), (body, in_body)];
             for (text, found) in headers.chain(texts) {
                 values.extend(found.into_iter().map(|(range, _)| &text[range]));

@@ -494,7 +494,7 @@ fn keys_in_forms_and_headers_of_examples_are_credentials() {
     let secrets = |header: &str, body: &str| {
         Secrets::of_requests([(&[(header.to_owned(), uuid.to_owned())][..], ["/", body])])
     };
-    assert!(secrets("x-request-id", "name=tea&key=a").is_none());
+    assert!(secrets("x-request-id", "name=tea&key=greeting").is_none());
     assert!(secrets("x-access-code", "").is_some());
     let token = "Xk29fLq81ZmPa7Rt55";
     for body in
