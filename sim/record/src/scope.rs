@@ -104,10 +104,7 @@ impl Scope {
             access,
             list("no traffic:", &self.no_traffic),
             list("not simulated:", &self.unsimulated),
-            match self.unchecked.len() {
-                0 => None,
-                count => Some(format!("{count} not checked")),
-            },
+            list("not checked:", &self.unchecked.iter().map(|it| it.request.clone()).collect()),
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
         if text.is_empty() { text } else { format!(" [{text}]") }

@@ -52,7 +52,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
 
     let mut passed =
         Vec::from_iter(summary.invariants.iter().filter(|one| one.passed == Some(true)));
-    // The line `verified` states what a `set` has shown in all runs. Its title may claim more.
+    // In a pass, the line `verified` replaces the title of a `set` check, which may claim more than was read back.
     passed.retain(|one| one.read_back.is_empty() || record.verdict() != Verdict::Passed);
     passed.sort_by_key(|one| (one.property.is_some(), one.is_passed_default()));
     write_names(out, "Checks passed", passed.iter().map(|one| one.title()))?;

@@ -91,7 +91,7 @@ pub static CHECKS: [CheckRow; 19] = [
     CheckRow {
         check: Check::ServicesRecover,
         name: "services-recover",
-        condition: "the system does not become quiet after healing (rule 3); the check has no answer if the system stops working in the same way without faults (rule 4)",
+        condition: "the system does not become quiet after healing (rule 3); the check has no answer if an exempt client or service also stops working without faults (rule 4)",
         effect: CheckEffect::Fails { setting: "`recovery` and `exits`" },
         evaluate: Some(recovery::services_recover),
     },

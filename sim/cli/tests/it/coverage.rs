@@ -79,6 +79,8 @@ fn every_format_states_what_was_verified_and_which_examples_were_not_checked() {
         ["", "--verbose"].map(|it| run_unwrapped(&project, &format!("report r.json {it}"), 0));
     let files = ["r.md", "r.html", "r.xml"].map(|file| read(&project, file));
     texts.iter().chain(&files).for_each(|report| assert_contains(report, &parts));
+    let quiet = run_unwrapped(&project, "report r.json --quiet", 0);
+    assert_contains(&quiet, &["not checked: DELETE /orders/1, GET /stock"]);
 }
 
 #[test]

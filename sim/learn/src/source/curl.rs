@@ -64,7 +64,7 @@ fn find_client<'a>(words: &'a [&'a str]) -> Option<(&'a str, &'a [&'a str])> {
         let has_option = |prefix: &str| arguments.iter().any(|it| it.starts_with(prefix));
         let has_url = arguments.iter().any(|it| it.contains(['/', ':', '$']) || *it == "localhost");
         let is_request = match client {
-            // The first word may be the name of an image.
+            // In `docker run curlimages/curl curl URL`, only the second is the command.
             "curl" if arguments.first() == Some(&"curl") => false,
             "curl" => index == 0 || has_url || has_option("-"),
             "http" | "https" | "xh" => command == client && (index == 0 || has_url),

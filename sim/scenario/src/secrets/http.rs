@@ -86,7 +86,7 @@ impl Secrets {
         let mut values = Vec::new();
         for (headers, [path, body]) in requests {
             let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
-            // A scenario needs the other opaque fields of a form, but a replay command can omit them.
+            // Any random-looking field of a form may be a token, but a plain word is not.
             let mut in_body = opaque_parameters(body, body);
             in_body.retain(|(range, _)| {
                 !body[range.clone()].bytes().all(|it| it.is_ascii_lowercase())

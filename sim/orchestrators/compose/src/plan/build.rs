@@ -161,13 +161,11 @@ fn builder_of<'a>(project: &'a ComposeProject, reference: &str) -> Option<&'a Se
     fn short(name: &str) -> &str {
         name.trim_prefix("docker.io/").trim_prefix("library/").trim_suffix(":latest")
     }
-    let builders = project.builds().filter(|build| match &build.image {
-        _ if build.tags.iter().any(|tag| short(tag) == short(reference)) => true,
-        Some(image) => short(image) == short(reference),
+    let builders = project.builds().filter(|build| {
         // Compose v1 joins the parts of a default name with `_`.
-        None => ["-", "_"]
-            .iter()
-            .any(|it| short(reference) == format!("{}{it}{}", project.name, build.service)),
+        let defaults = ["-", "_"].map(|it| format!("{}{it}{}", project.name, build.service));
+        let names = if build.image.is_some() { build.image.as_slice() } else { &defaults };
+        names.iter().chain(&build.tags).any(|name| short(name) == short(reference))
     });
     builders.min_by_key(|build| !build.is_active)
 }
