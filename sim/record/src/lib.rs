@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `format` | the format number of stored files and JSON output |
 //! | [`summary`] | verdict, phases and invariants; printed by `--format json` |
 //! | [`experiment`] | the result of one experiment of a run |
 //! | [`scope`], [`verified`] | what the workload exercised, and what a pass has verified |
@@ -62,6 +63,7 @@ pub mod failed_check;
 mod failure_time;
 pub mod fault_effect;
 pub mod fault_interval;
+mod format;
 pub mod leader;
 pub mod log;
 pub mod name;
@@ -107,6 +109,7 @@ pub use experiment::{
 pub use failed_check::{FailedCheck, describe_invariant};
 pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
+pub use format::{FORMAT, Versioned};
 pub use leader::{FailoverCounts, Leader};
 pub use log::{Line, Log};
 pub use name::{Name, pod_name};
