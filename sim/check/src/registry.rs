@@ -109,9 +109,6 @@ impl InvariantRegistry {
         let known =
             self.0.iter().map(|it| it.name).filter(|name| has_prefix || !name.contains('/'));
         let help = match names.first().and_then(|name| nearest(name, known)) {
-            _ if names.contains(&"reaches") => {
-                "it was removed; delete it. The report lists the services without traffic".to_owned()
-            }
             Some(name) => format!("did you mean `{name}`?"),
             None => {
                 "for example `set` or `counter` for lost writes or `linearizable`, whose clients need an \

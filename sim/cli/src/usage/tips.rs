@@ -1,4 +1,4 @@
-//! Tips for the options and commands of Compose, kubectl, k6 and earlier versions.
+//! Tips for the options and commands of Compose, kubectl and k6.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -10,13 +10,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 12] = [
-    ("replay", "it was removed; use `squall run RECORD`"),
-    (
-        "list",
-        "it was removed; `squall validate FILE...` describes scenario files, and `squall sweep DIR` runs them",
-    ),
-    ("outages", "it was removed; in a clone of Squall, use `squall run examples/outages/NAME`"),
+const COMMANDS: [(&str, &str); 9] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -35,7 +29,7 @@ const COMMANDS: [(&str, &str); 12] = [
 ];
 
 /// Unknown options, separated by spaces, and their tip.
-const OPTIONS: [(&str, &str); 18] = [
+const OPTIONS: [(&str, &str); 14] = [
     (
         "-f --file --profile",
         "pass the file as an argument; a scenario selects several with `system: {compose: [A, B], profiles: [NAME]}`",
@@ -56,11 +50,7 @@ const OPTIONS: [(&str, &str); 18] = [
         "-e --env --env-file --set",
         "set variables in `.env` or `system.environment`; `--allow-env NAME` passes an exported one",
     ),
-    ("--dry-run", "use `squall validate FILE`"),
-    (
-        "--check",
-        "use `squall validate FILE`; to check a table, compare it with the output of `squall sweep --table=markdown`",
-    ),
+    ("--dry-run --check", "use `squall validate FILE`"),
     ("-n --namespace", "set `system.namespace` in the scenario"),
     (
         "--kubeconfig --kube-context",
@@ -72,18 +62,6 @@ const OPTIONS: [(&str, &str); 18] = [
     ("--docker --kubernetes --k8s --platform", "use `--on docker` or `--on kubernetes`"),
     ("--debug --log-level --follow", "use `squall run FILE --verbose --logs`"),
     ("--runs --repeat --count", "use `squall sweep FILE --seeds 0..100`"),
-    (
-        "--update",
-        "it was removed; `squall sweep --table=markdown` prints a table for a Markdown file",
-    ),
-    (
-        "--tolerance",
-        "it was removed; set `tolerance: {absolute: 500ms}` in the scenario. Two records use the default tolerance",
-    ),
-    (
-        "--worker-timeout",
-        "it was removed; a sweep waits 5 min for a pod, and the same command resumes it",
-    ),
 ];
 
 /// Replaces clap's suggestions, which are based on spelling, if there is a better one.

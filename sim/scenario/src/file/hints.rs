@@ -134,7 +134,7 @@ fn help_for_value(path: &str, value: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns help for a key of another tool or an earlier version.
+/// Returns help for a key of another tool.
 fn help_for_synonym(section: &str, key: &str) -> Option<&'static str> {
     let row = SYNONYMS.iter().find(|(sections, keys, _)| {
         sections.split(' ').any(|it| is_match(it, section)) && keys.split(' ').any(|it| it == key)

@@ -29,41 +29,6 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
         "services volumes networks",
         "define it in the Compose file, or under `system.override`",
     ),
-    (
-        "default_properties",
-        "no-unexpected-exit",
-        "it was removed; write `exits: {SERVICE: never}` or `exits: {SERVICE: allowed}` at the top level",
-    ),
-    (
-        "default_properties",
-        "services-recover",
-        "it was removed; write `recovery: false` or `recovery: {within: 5m}` at the top level",
-    ),
-    (
-        "network links",
-        "duplicate corrupt reorder",
-        "it was removed; use the step of the same name, such as `steps: [{duplicate: {percent: 1%, target: SERVICE}}]`",
-    ),
-    (
-        "system.cluster",
-        "scheduling sandbox container_start",
-        "it was removed; write `startup: {WORKLOAD: 3s}` under `system` for pods that start slowly",
-    ),
-    (
-        "system.cluster",
-        "watch relist",
-        "it was removed; `proxy_sync` sets the endpoint propagation delay",
-    ),
-    (
-        "network.loss links.loss phases.steps.loss",
-        "bursts",
-        "it was removed; write `percent`, or a short step for each burst: `{loss: {percent: 100%, target: SERVICE}, for: 50ms}`",
-    ),
-    (
-        "phases.steps",
-        "stop_load resume_load",
-        "it was removed; write `load: off` or `load: on`, or for one client `load: {CLIENT: off}`",
-    ),
     (".", "stages scenarios", "write `phases: [{phase: NAME, for: 30s, load: 50/s}]`"),
     (
         ". clients",
