@@ -69,7 +69,7 @@ def shop(directory):
     scenario = {
         "scenario": "database-dies",
         # A baseline of version 0.1.0 accepts only this alias of `installed`.
-        "system": {"compose": "docker-compose.yml", "use": {"*": "real"}},
+        "system": {"compose": "docker-compose.yml", "use": {"*": "installed"}},
         "clients": [
             {"name": "buyers", "post": url, "rate": "5/s", "operation": {"f": "add", "value": 1}, **orders},
             {"name": "office", "get": url, "rate": "2/s", "operation": {"f": "read", "value": "$.orders"}, **orders},

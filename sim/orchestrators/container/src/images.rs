@@ -46,9 +46,6 @@ pub const IMAGE: &str = "image";
 /// The value in `use` that selects a program of the local machine.
 pub const INSTALLED: &str = "installed";
 
-/// The former name of [`INSTALLED`], which is still accepted.
-pub const REAL: &str = "real";
-
 /// The value in `use` that selects the image's emulator.
 pub const EMULATOR: &str = "emulator";
 

@@ -48,7 +48,7 @@ pub use files::{BaseDirectory, FileSource};
 pub use hosts::HostManager;
 pub use images::{
     ComposeBuild, EMULATOR, IMAGE, INSTALLED, ImageSource, ImageUnavailable, LocalImage,
-    PullPolicy, REAL, RUN, SKIPPED, WantedImage,
+    PullPolicy, RUN, SKIPPED, WantedImage,
 };
 pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use model::{HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin};

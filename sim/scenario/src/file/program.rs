@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use squall_container::{EMULATOR, IMAGE, INSTALLED, REAL};
+use squall_container::{EMULATOR, IMAGE, INSTALLED};
 use squall_yaml::{Either, Located, OrderedMap, YamlNode, YamlValue};
 
 /// The program that implements a service or image, and its settings.
@@ -43,7 +43,7 @@ impl TryFrom<RawProgram> for ScenarioProgram {
             |_| "expected exactly one program\nwrite `PROGRAM`, or `{PROGRAM: {KEY: VALUE}}`",
         )?;
         let settings = Some(settings).filter(|settings| settings.value != YamlValue::Null);
-        if settings.is_some() && [EMULATOR, IMAGE, INSTALLED, REAL].contains(&name.as_str()) {
+        if settings.is_some() && [EMULATOR, IMAGE, INSTALLED].contains(&name.as_str()) {
             return Err(
                 "`image`, `installed` and `emulator` have no settings\nto set the command of an installed program, write `{run: [PROGRAM, ARGUMENT]}`",
             );

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use squall_compose::{self as compose, ComposeProject, plan};
 use squall_container::limits::CONTAINERS_MAX;
 use squall_container::{
-    BaseDirectory, ChosenProgram, EMULATOR, FileSource, IMAGE, INSTALLED, PlanningContext, REAL,
+    BaseDirectory, ChosenProgram, EMULATOR, FileSource, IMAGE, INSTALLED, PlanningContext,
     WithOrigin,
 };
 use squall_host::launch::SourceFile;
@@ -94,7 +94,7 @@ pub(super) fn plan(
     {
         let name = &program.name;
         let known = [&[IMAGE, INSTALLED, EMULATOR], &programs.names()[..]].concat();
-        if !known.contains(&name.as_str()) && name.value != REAL {
+        if !known.contains(&name.as_str()) {
             all_known = false;
             problems.add_with_help(
                 name.line,

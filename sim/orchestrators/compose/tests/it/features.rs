@@ -431,7 +431,7 @@ fn bind_mounts_from_outside_the_project_are_ignored_and_listed() {
 #[test]
 fn scenario_can_run_the_real_program_instead_of_an_emulator() {
     let text = "services: {one: {image: mine/proxy}}";
-    let programs = [("mine/proxy", "nginx"), ("nginx", squall_container::REAL)];
+    let programs = [("mine/proxy", "nginx"), ("nginx", squall_container::INSTALLED)];
     let plan = common::plan_text(text, &programs).unwrap_or_else(|d| panic!("{d}"));
     let service = &plan.containers[0].service;
     assert_eq!(service.implementation.program(), squall_container::RUN);

@@ -4,9 +4,7 @@ use squall_host::launch::{ProgramLoader, SourceFile};
 use squall_host::{Diagnostic, Origin, ProcessSpec, ProgramInfo};
 use squall_record::{ContainerInfo, Implementation};
 
-use crate::images::{
-    self, INSTALLED, KnownImage, LocalImage, REAL, RUN, SHELL_PROGRAM, SKIPPED, STUB,
-};
+use crate::images::{self, INSTALLED, KnownImage, LocalImage, RUN, SHELL_PROGRAM, SKIPPED, STUB};
 use crate::notes::PlanningNotes;
 
 /// What runs in a container.
@@ -31,7 +29,7 @@ impl ContainerImplementation {
     /// Parses a value of `use` other than `image` and `emulator`.
     pub fn from_name(name: &str) -> Self {
         match name {
-            INSTALLED | REAL | RUN => Self::Installed,
+            INSTALLED | RUN => Self::Installed,
             STUB => Self::Stub,
             SKIPPED => Self::Skipped,
             SHELL_PROGRAM => Self::Shell,

@@ -40,7 +40,6 @@ fn most_specific_entry_selects_the_implementation() {
     for (programs, expected) in [
         (&[][..], "image nginx image"),
         (&[("a", "installed"), ("c", "stub")], "installed nginx stub"),
-        (&[("a", "real")], "installed nginx image"),
         (&[("nginx", "image"), ("a", "emulator")], "nginx image image"),
         (&[("*", "emulator")], "nginx nginx image"),
         (&[("*", "emulator"), ("nginx:1", "image")], "image nginx image"),
