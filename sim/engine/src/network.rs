@@ -135,6 +135,7 @@ fn is_plain(link: &Link) -> bool {
         distribution: _,
         jitter_correlation: _,
         loss,
+        burst_loss,
         duplicate,
         corrupt,
         reorder,
@@ -144,6 +145,7 @@ fn is_plain(link: &Link) -> bool {
     !is_cut
         && jitter.is_zero()
         && *loss == PacketProbability::NEVER
+        && burst_loss.is_none()
         && [*duplicate, *corrupt, reorder.chance] == [PacketProbability::NEVER; 3]
         && rate.is_none()
         && *mtu >= MTU

@@ -101,9 +101,10 @@ impl Fault {
 
     /// Returns true if the seed selects the packets or messages that the fault affects.
     pub fn depends_on_chance(&self) -> bool {
-        use LinkFault::{Corrupt, Duplicate, Loss, Reorder};
-        let is_random =
-            |fault: &LinkFault| matches!(fault, Loss(_) | Duplicate(_) | Corrupt(_) | Reorder(_));
+        use LinkFault::{BurstLoss, Corrupt, Duplicate, Loss, Reorder};
+        let is_random = |fault: &LinkFault| {
+            matches!(fault, Loss(_) | BurstLoss(_) | Duplicate(_) | Corrupt(_) | Reorder(_))
+        };
         match self {
             Self::Host(HostFault::Http(rules)) => rules.iter().any(|rule| rule.probability < 1.0),
             _ => self.link_faults().iter().any(is_random),

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::link::{JitterDistribution, LinkRate, PacketProbability, PacketReorder};
+use crate::link::{
+    GilbertElliott, JitterDistribution, LinkRate, PacketProbability, PacketReorder,
+    either_probability,
+};
 use crate::{Kind, Link, Percent};
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,6 +42,8 @@ pub enum LinkFault {
     Delay(LinkDelay),
     /// Adds packet loss to any existing loss.
     Loss(PacketProbability),
+    /// Adds packet loss in bursts to any random loss. If several are active, the latest wins.
+    BurstLoss(GilbertElliott),
     Duplicate(PacketProbability),
     Corrupt(PacketProbability),
     Reorder(PacketReorder),
@@ -51,7 +56,7 @@ impl LinkFault {
         match self {
             Self::Cut => Kind::Partition,
             Self::Latency(_) | Self::Delay(_) => Kind::Latency,
-            Self::Loss(_) => Kind::Loss,
+            Self::Loss(_) | Self::BurstLoss(_) => Kind::Loss,
             Self::Duplicate(_) => Kind::Duplicate,
             Self::Corrupt(_) => Kind::Corrupt,
             Self::Reorder(_) => Kind::Reorder,
@@ -116,6 +121,7 @@ pub fn combine<'a>(baseline: Link, faults: impl Iterator<Item = &'a LinkFault> +
                 }
             }
             LinkFault::Loss(loss) => link.loss = either(link.loss, *loss),
+            LinkFault::BurstLoss(bursts) => link.burst_loss = Some(*bursts),
             LinkFault::Duplicate(chance) => link.duplicate = either(link.duplicate, *chance),
             LinkFault::Corrupt(chance) => link.corrupt = either(link.corrupt, *chance),
             LinkFault::Reorder(reorder) => {
@@ -136,8 +142,7 @@ pub fn combine<'a>(baseline: Link, faults: impl Iterator<Item = &'a LinkFault> +
 /// Returns the probability that either event occurs, with the larger of the two correlations.
 fn either(a: PacketProbability, b: PacketProbability) -> PacketProbability {
     PacketProbability {
-        // 1 - (1-a)(1-b) would be inexact when one probability is 0.
-        probability: a.probability + b.probability - a.probability * b.probability,
+        probability: either_probability(a.probability, b.probability),
         correlation: a.correlation.max(b.correlation),
     }
 }
@@ -157,6 +162,12 @@ impl fmt::Display for LinkFault {
             Self::Loss(chance) => {
                 write!(f, "{} loss", Percent(chance.probability))
             }
+            Self::BurstLoss(bursts) => write!(
+                f,
+                "loss in bursts of {}, {} of the time",
+                Percent(bursts.loss_when_bad),
+                Percent(bursts.bad_fraction())
+            ),
             Self::Duplicate(chance) => write!(f, "{} duplicates", Percent(chance.probability)),
             Self::Corrupt(chance) => write!(f, "{} corruption", Percent(chance.probability)),
             Self::Reorder(reorder) => {
@@ -209,6 +220,20 @@ mod tests {
         );
         let both = combine(Link::default(), [quarter, loss(0.5)].iter());
         assert_eq!(both.loss, PacketProbability::independent(0.625));
+    }
+
+    #[test]
+    fn random_loss_is_added_to_both_states_of_the_latest_burst_model() {
+        let bursts =
+            GilbertElliott { to_bad: 0.01, to_good: 0.1, loss_when_bad: 0.5, loss_when_good: 0.0 };
+        let faults = [
+            LinkFault::BurstLoss(GilbertElliott { to_bad: 0.9, ..bursts }),
+            LinkFault::Loss(PacketProbability::independent(0.25)),
+            LinkFault::BurstLoss(bursts),
+        ];
+        let expected = GilbertElliott { loss_when_bad: 0.625, loss_when_good: 0.25, ..bursts };
+        assert_eq!(combine(Link::default(), faults.iter()).loss_in_bursts(), Some(expected));
+        assert_eq!(faults[0].kind(), faults[1].kind());
     }
 
     #[test]

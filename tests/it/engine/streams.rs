@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use squall_engine::{Config, Control, HostSpec, Link, run};
-use squall_fault::link::{JitterDistribution, LinkRate, PacketProbability, PacketReorder};
+use squall_fault::link::{
+    GilbertElliott, JitterDistribution, LinkRate, PacketProbability, PacketReorder,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Maximum packet loss rate. At this rate, a round trip fails with probability at most 0.28, and
@@ -27,10 +29,17 @@ struct Case {
     read_size: usize,
 }
 
-fn loss() -> impl Strategy<Value = PacketProbability> {
-    let random = (0.0..LOSS_MAX, 0.0..0.5_f64)
-        .prop_map(|(probability, correlation)| PacketProbability { probability, correlation });
-    prop_oneof![Just(PacketProbability::NEVER), random]
+fn loss() -> impl Strategy<Value = (PacketProbability, Option<GilbertElliott>)> {
+    let random = (0.0..LOSS_MAX, 0.0..0.5_f64).prop_map(|(probability, correlation)| {
+        (PacketProbability { probability, correlation }, None)
+    });
+    // Keep bursts short: the state changes per packet, not over time, so all sixteen attempts of a
+    // single segment could fall into one long burst.
+    let bursts = (0.0..0.05_f64, 0.2..0.9_f64).prop_map(|(to_bad, loss_when_bad)| {
+        let model = GilbertElliott { to_bad, to_good: 0.6, loss_when_bad, loss_when_good: 0.0 };
+        (PacketProbability::NEVER, Some(model))
+    });
+    prop_oneof![Just((PacketProbability::NEVER, None)), random, bursts]
 }
 
 fn rate() -> impl Strategy<Value = Option<LinkRate>> {
@@ -55,6 +64,7 @@ fn link() -> impl Strategy<Value = Link> {
     let disorder = (0.0..0.1_f64, 0.0..0.03_f64, 0.0..0.2_f64, 0_u32..6);
     (loss(), delay, disorder, rate(), 300_u16..1_600).prop_map(
         |(loss, (latency, jitter, distribution, jitter_correlation), disorder, rate, mtu)| {
+            let (loss, burst_loss) = loss;
             let (duplicate, corrupt, reorder, gap) = disorder;
             Link {
                 is_cut: false,
@@ -63,6 +73,7 @@ fn link() -> impl Strategy<Value = Link> {
                 distribution,
                 jitter_correlation,
                 loss,
+                burst_loss,
                 duplicate: PacketProbability::independent(duplicate),
                 corrupt: PacketProbability::independent(corrupt),
                 reorder: PacketReorder { chance: PacketProbability::independent(reorder), gap },

@@ -34,6 +34,8 @@ const WIRE_NS: u64 = 100 * US;
 pub(super) struct LinkChannel {
     link: Link,
     bucket: LinkBucket,
+    /// True while the Gilbert-Elliott loss model is in its bad state.
+    is_bad: bool,
     loss: CorrelatedRandom,
     duplicate: CorrelatedRandom,
     corrupt: CorrelatedRandom,
@@ -132,7 +134,7 @@ impl LinkChannel {
         now_ns: u64,
         random: &mut SeededRandom,
     ) -> Option<u64> {
-        if self.loss.fires(self.link.loss, random) {
+        if self.is_lost(random) {
             return None;
         }
         let passed_ns = match self.link.rate {
@@ -142,6 +144,15 @@ impl LinkChannel {
         // A corrupt packet uses bandwidth, and is then dropped by the receiver's checksum test.
         let is_corrupt = self.corrupt.fires(self.link.corrupt, random);
         (!is_corrupt).then_some(passed_ns)
+    }
+
+    fn is_lost(&mut self, random: &mut SeededRandom) -> bool {
+        let Some(model) = self.link.loss_in_bursts() else {
+            return self.loss.fires(self.link.loss, random);
+        };
+        let change = if self.is_bad { model.to_good } else { model.to_bad };
+        self.is_bad ^= random.chance(change);
+        random.chance(if self.is_bad { model.loss_when_bad } else { model.loss_when_good })
     }
 
     fn apply_delay(&mut self, passed_ns: u64, random: &mut SeededRandom) -> u64 {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use squall_fault::link::{JitterDistribution, Link, LinkRate, PacketProbability, PacketReorder};
+use squall_fault::link::{
+    GilbertElliott, JitterDistribution, Link, LinkRate, PacketProbability, PacketReorder,
+};
 
 use super::sampling::quantile;
 use super::{LinkTraffic, NetworkLinks, PacketOutcome};
@@ -88,6 +90,20 @@ fn correlated_packet_losses_occur_in_bursts() {
     };
     assert!((runs(0.0) - 1.0).abs() < 0.05, "{}", runs(0.0));
     assert!(runs(0.7) > 1.5, "{}", runs(0.7));
+}
+
+#[test]
+fn gilbert_elliott_loss_is_bursty() {
+    let model =
+        GilbertElliott { to_bad: 0.02, to_good: 0.25, loss_when_bad: 1.0, loss_when_good: 0.0 };
+    let link = Link { burst_loss: Some(model), ..Link::default() };
+    let outcomes = outcomes(link, 100_000);
+    let lost = fraction(&outcomes, is_lost);
+    // Expect a loss rate of p / (p + r) and a mean burst length of 1 / r.
+    assert!((lost - 0.02 / 0.27).abs() < 0.01, "{lost}");
+    let bursts = outcomes.windows(2).filter(|pair| is_lost(&pair[0]) && !is_lost(&pair[1])).count();
+    let length = lost * outcomes.len() as f64 / bursts as f64;
+    assert!((length - 4.0).abs() < 0.3, "{length}");
 }
 
 #[test]

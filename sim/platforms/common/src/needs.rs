@@ -26,6 +26,7 @@ impl NetworkRequirement {
             LinkFault::Loss(chance) if chance.correlation == 0.0 => Self::Packets,
             LinkFault::Rate(_) => Self::Bucket,
             LinkFault::Loss(_)
+            | LinkFault::BurstLoss(_)
             | LinkFault::Latency(_)
             | LinkFault::Delay(_)
             | LinkFault::Duplicate(_)

@@ -113,8 +113,8 @@ fn drop_rules(links: &ContainerLinks) -> String {
 fn loss_ppm(link: &Link) -> Option<u32> {
     let loss = match link.loss {
         _ if link.is_cut => 1.0,
-        chance if chance.correlation == 0.0 => chance.probability,
-        _ => 0.0, // netem handles correlated loss
+        chance if chance.correlation == 0.0 && link.burst_loss.is_none() => chance.probability,
+        _ => 0.0, // netem handles correlated loss, and all loss of a link with bursts
     };
     let loss = (loss.clamp(0.0, 1.0) * f64::from(LOSS_RESOLUTION)).round() as u32;
     (loss > 0).then_some(loss)
@@ -147,9 +147,18 @@ fn nft_here(script: &str) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use squall_fault::link::PacketProbability;
+    use squall_fault::link::{GilbertElliott, PacketProbability};
 
     use super::*;
+
+    #[test]
+    fn loss_of_a_link_with_bursts_is_left_to_netem() {
+        let bursts =
+            GilbertElliott { to_bad: 0.01, to_good: 0.1, loss_when_bad: 1.0, loss_when_good: 0.0 };
+        let lossy = Link { loss: PacketProbability::independent(0.25), ..Link::default() };
+        assert_eq!(loss_ppm(&lossy), Some(250_000));
+        assert_eq!(loss_ppm(&Link { burst_loss: Some(bursts), ..lossy }), None);
+    }
 
     #[test]
     fn firewall_rules_drop_all_packets_on_a_cut_link_and_some_on_a_lossy_link() {

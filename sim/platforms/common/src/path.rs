@@ -161,7 +161,7 @@ fn delay(link: &Link, initial_rto: Duration, random: &mut SeededRandom) -> Durat
     };
     let delay_s = link.latency.as_secs_f64() + jitter * link.jitter.as_secs_f64();
     let mut total = Duration::from_secs_f64(delay_s.max(0.0));
-    let loss = link.loss.probability;
+    let loss = link.loss_in_bursts().map_or(link.loss.probability, |bursts| bursts.mean_loss());
     let mut wait = initial_rto;
     while wait < RTO_MAX && (random.chance(loss) || random.chance(link.corrupt.probability)) {
         total += wait;
@@ -216,7 +216,7 @@ impl AsyncWrite for PathStream {
 
 #[cfg(test)]
 mod tests {
-    use squall_fault::link::PacketProbability;
+    use squall_fault::link::{GilbertElliott, PacketProbability};
     use squall_host::Mutex;
     use tokio::net::{TcpListener, TcpStream as Socket};
 
@@ -281,7 +281,11 @@ mod tests {
         let slow = Link { latency: Duration::from_millis(30), ..healthy_link() };
         assert_eq!(sample(slow), Duration::from_millis(30));
         let lossy = Link { loss: PacketProbability::independent(0.5), ..healthy_link() };
-        let times: Vec<u128> = (0..100).map(|_| sample(lossy).as_millis()).collect();
-        assert!([0, 200, 600].iter().all(|time| times.contains(time)), "{times:?}");
+        let bursts =
+            GilbertElliott { to_bad: 0.1, to_good: 0.1, loss_when_bad: 1.0, loss_when_good: 0.0 };
+        for link in [lossy, Link { burst_loss: Some(bursts), ..healthy_link() }] {
+            let times: Vec<u128> = (0..100).map(|_| sample(link).as_millis()).collect();
+            assert!([0, 200, 600].iter().all(|time| times.contains(time)), "{times:?}");
+        }
     }
 }

@@ -175,8 +175,12 @@ fn netem(link: &Link) -> String {
         out.push_str(distribution);
     }
 
-    // nftables handles uncorrelated loss.
-    if link.loss.correlation > 0.0 {
+    // nftables handles uncorrelated loss on a link without bursts.
+    if let Some(bursts) = link.loss_in_bursts() {
+        let [to_bad, to_good] = [bursts.to_bad, bursts.to_good].map(percent);
+        let [bad, good] = [bursts.loss_when_bad, bursts.loss_when_good].map(percent);
+        let _ = write!(out, " loss gemodel {to_bad} {to_good} {bad} {good}");
+    } else if link.loss.correlation > 0.0 {
         let _ = write!(out, " loss random {}", chance_args(link.loss));
     }
 
@@ -205,7 +209,7 @@ fn chance_args(chance: PacketProbability) -> String {
 mod tests {
     use std::time::Duration;
 
-    use squall_fault::link::{LinkRate, PacketReorder};
+    use squall_fault::link::{GilbertElliott, LinkRate, PacketReorder};
 
     use super::*;
     use crate::healthy_link;
@@ -246,6 +250,18 @@ mod tests {
             (
                 |link| link.loss = PacketProbability { probability: 0.01, correlation: 0.5 },
                 " loss random 1% 50%",
+            ),
+            (
+                |link| {
+                    link.loss = PacketProbability::independent(0.02);
+                    link.burst_loss = Some(GilbertElliott {
+                        to_bad: 0.01,
+                        to_good: 0.1,
+                        loss_when_bad: 1.0,
+                        loss_when_good: 0.0,
+                    });
+                },
+                " loss gemodel 1% 10% 100% 2%",
             ),
             (
                 |link| {

@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_fault::LinkDelay;
-use squall_fault::link::{JitterDistribution, Link, LinkRate, PacketProbability, PacketReorder};
-use squall_yaml::Either;
+use squall_fault::link::{
+    GilbertElliott, JitterDistribution, Link, LinkRate, PacketProbability, PacketReorder,
+};
+use squall_fault::network::combine;
+use squall_fault::{LinkDelay, LinkFault};
+use squall_yaml::{Either, InvalidValue};
 
 use super::step::Links;
 use super::values::{BoundedInteger, is_default, long, non_default};
@@ -42,27 +45,34 @@ pub(super) struct RawLink {
     distribution: Option<JitterDistribution>,
     /// Correlation between the jitter of consecutive packets. Default in `network`: 0%.
     correlation: Option<Share>,
-    /// Packet loss: a percentage, or a mapping for correlated loss. Default in `network`: 0%.
-    loss: Option<Either<Share, RawProbability>>,
-    /// Bandwidth limit, such as `10mbit`. Default in `network`: unlimited.
-    rate: Option<Bandwidth>,
+    /// Packet loss: a percentage, or a mapping for correlated or bursty loss. Default in `network`: 0%.
+    loss: Option<Either<Share, RawLoss>>,
+    /// Bandwidth limit, such as `10mbit`, or a mapping with the sizes of its bucket and queue. Default in `network`: unlimited.
+    rate: Option<Either<Bandwidth, RawRate>>,
     /// Maximum IP packet size, in bytes. Default in `network`: 1500.
     mtu: Option<BoundedInteger<68, 65_535>>,
 }
 
 impl RawLink {
     /// Returns `base` with the specified properties overridden.
-    pub(super) fn apply_to(self, base: Link) -> Link {
-        Link {
+    pub(super) fn apply_to(self, base: Link) -> Result<Link, InvalidValue> {
+        let base = match self.loss {
+            Some(loss) => {
+                let lossless = Link { loss: PacketProbability::NEVER, burst_loss: None, ..base };
+                let loss = long::<_, _, RawLoss>(loss).into_fault()?;
+                combine(lossless, [loss].iter())
+            }
+            None => base,
+        };
+        Ok(Link {
             latency: self.latency.map_or(base.latency, |time| time.0),
             jitter: self.jitter.map_or(base.jitter, |time| time.0),
             distribution: self.distribution.unwrap_or(base.distribution),
             jitter_correlation: self.correlation.map_or(base.jitter_correlation, |value| value.0),
-            loss: self.loss.map_or(base.loss, long),
-            rate: self.rate.map(|rate| LinkRate::new(rate.0)).or(base.rate),
+            rate: self.rate.map(long).or(base.rate),
             mtu: self.mtu.map_or(base.mtu, |mtu| mtu.0 as u16),
             ..base
-        }
+        })
     }
 
     /// Returns the properties in which `link` differs from `base`.
@@ -73,13 +83,19 @@ impl RawLink {
             jitter: non_default(base.jitter, link.jitter, Time),
             distribution: non_default(base.distribution, link.distribution, |is| is),
             correlation: non_default(correlation.0, correlation.1, Share),
-            loss: non_default(base.loss, link.loss, |it| Either::Right(it.into())),
-            rate: link
-                .rate
-                .filter(|_| link.rate != base.rate)
-                .map(|it| Bandwidth(it.bytes_per_second)),
+            loss: non_default(RawLoss::of_link(base), RawLoss::of_link(link), Either::Right),
+            rate: link.rate.filter(|_| link.rate != base.rate).map(shortest_rate),
             mtu: non_default(base.mtu, link.mtu, |mtu| BoundedInteger(mtu.into())),
         }
+    }
+}
+
+/// Returns only the bandwidth if the bucket and the queue have their default sizes.
+fn shortest_rate(rate: LinkRate) -> Either<Bandwidth, RawRate> {
+    if rate == LinkRate::new(rate.bytes_per_second) {
+        Either::Left(Bandwidth(rate.bytes_per_second))
+    } else {
+        Either::Right(rate.into())
     }
 }
 
@@ -127,7 +143,7 @@ impl From<LinkDelay> for RawLatency {
 }
 
 /// The probability that a packet is affected.
-#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Deserialize, Serialize, JsonSchema)]
 pub(super) struct RawProbability {
     /// Percentage of packets that are affected.
     percent: Share,
@@ -135,12 +151,6 @@ pub(super) struct RawProbability {
     /// Default: 0%.
     #[serde(default, skip_serializing_if = "is_default")]
     correlation: Share,
-}
-
-impl From<Share> for RawProbability {
-    fn from(percent: Share) -> Self {
-        Self { percent, correlation: Share::default() }
-    }
 }
 
 impl From<RawProbability> for PacketProbability {
@@ -152,6 +162,86 @@ impl From<RawProbability> for PacketProbability {
 impl From<PacketProbability> for RawProbability {
     fn from(chance: PacketProbability) -> Self {
         Self { percent: Share(chance.probability), correlation: Share(chance.correlation) }
+    }
+}
+
+/// Packet loss, either random or in bursts.
+#[derive(Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct RawLoss {
+    /// Percentage of packets that are lost. Set either `percent` or `bursts`.
+    percent: Option<Share>,
+    /// Correlation with the outcome for the previous packet. As in netem, it lowers the actual rate if `percent` is below 50%.
+    /// Default: 0%.
+    #[serde(skip_serializing_if = "is_default")]
+    correlation: Share,
+    /// Bursty loss (Gilbert-Elliott model). Alternative to `percent` and `correlation`.
+    bursts: Option<RawBursts>,
+}
+
+/// Gilbert-Elliott loss model: the link alternates between a good and a bad state.
+#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+struct RawBursts {
+    /// Per-packet probability of moving from the good state to the bad state.
+    to_bad: Share,
+    /// Per-packet probability of moving from the bad state to the good state.
+    to_good: Share,
+    /// Packet loss in the bad state. Default: 100%.
+    loss_when_bad: Option<Share>,
+    /// Packet loss in the good state. Default: 0%.
+    loss_when_good: Option<Share>,
+}
+
+impl RawLoss {
+    pub(super) fn into_fault(self) -> Result<LinkFault, InvalidValue> {
+        match (self.percent, self.bursts) {
+            (Some(percent), None) => Ok(LinkFault::Loss(
+                RawProbability { percent, correlation: self.correlation }.into(),
+            )),
+            (None, Some(_)) if !is_default(&self.correlation) => Err(InvalidValue::new(
+                "`correlation` does not apply to `bursts`",
+                "remove it; `to_good` sets the length of a burst",
+            )),
+            (None, Some(bursts)) => Ok(LinkFault::BurstLoss(GilbertElliott {
+                to_bad: bursts.to_bad.0,
+                to_good: bursts.to_good.0,
+                // These are netem's defaults.
+                loss_when_bad: bursts.loss_when_bad.map_or(1.0, |share| share.0),
+                loss_when_good: bursts.loss_when_good.map_or(0.0, |share| share.0),
+            })),
+            _ => Err(InvalidValue::new(
+                "`loss` needs exactly one of `percent` and `bursts`",
+                "write `percent: 25%`, or `bursts: {to_bad: 1%, to_good: 10%}`",
+            )),
+        }
+    }
+
+    fn of_link(link: &Link) -> Self {
+        link.loss_in_bursts().map_or_else(|| link.loss.into(), Self::from)
+    }
+}
+
+impl From<Share> for RawLoss {
+    fn from(percent: Share) -> Self {
+        Self { percent: Some(percent), ..Self::default() }
+    }
+}
+
+impl From<PacketProbability> for RawLoss {
+    fn from(chance: PacketProbability) -> Self {
+        Self { correlation: Share(chance.correlation), ..Share(chance.probability).into() }
+    }
+}
+
+impl From<GilbertElliott> for RawLoss {
+    fn from(model: GilbertElliott) -> Self {
+        let bursts = RawBursts {
+            to_bad: Share(model.to_bad),
+            to_good: Share(model.to_good),
+            loss_when_bad: non_default(1.0, model.loss_when_bad, Share),
+            loss_when_good: non_default(0.0, model.loss_when_good, Share),
+        };
+        Self { bursts: Some(bursts), ..Self::default() }
     }
 }
 
@@ -191,7 +281,7 @@ impl From<PacketReorder> for RawReorder {
 }
 
 /// A bandwidth limit (token bucket).
-#[derive(Deserialize, Serialize, JsonSchema)]
+#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
 pub(super) struct RawRate {
     /// Sustained bandwidth, such as `10mbit` or `2MB/s`.
     rate: Bandwidth,
@@ -200,6 +290,12 @@ pub(super) struct RawRate {
     /// Size of the queue; packets that do not fit are dropped. Default: 100ms of traffic, and at
     /// least 64KiB.
     queue: Option<Bytes>,
+}
+
+impl From<Bandwidth> for RawRate {
+    fn from(rate: Bandwidth) -> Self {
+        Self { rate, burst: None, queue: None }
+    }
 }
 
 impl From<RawRate> for LinkRate {

@@ -65,7 +65,7 @@ pub(super) struct RawScenario {
     /// Properties of every network link in the absence of faults. Default: 200us latency and no
     /// loss.
     #[serde(default, skip_serializing_if = "is_default")]
-    network: RawLink,
+    network: Located<RawLink>,
     /// Overrides of `network` for specific links. Omitted keys have their value from `network`. If
     /// several entries match a link, the last one wins. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -178,7 +178,8 @@ pub(super) fn read(
     let allow_failure = form.allow_failure.and_then(|known| allow_failure::read(known, problems));
 
     let system = system::read(form.system, problems);
-    let network = form.network.apply_to(link::network());
+    let network = form.network.value.apply_to(link::network());
+    let network = problems.check(form.network.line, network)?;
     let links = read_links(form.links, network, problems);
     let clients = client::read_all(form.clients, problems);
     let roles = form.roles.map(|roles| role::read_all(roles, problems));
@@ -271,7 +272,8 @@ fn read_links(
 ) -> Vec<LinkBaseline> {
     let links = forms.into_iter().filter_map(|Located { line, value }| {
         let links = problems.check(line, value.common.try_into())?;
-        Some(LinkBaseline { line, links, link: value.own.apply_to(network) })
+        let link = problems.check(line, value.own.apply_to(network))?;
+        Some(LinkBaseline { line, links, link })
     });
     links.collect()
 }
@@ -404,7 +406,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         allow_ineffective_faults: scenario.allow_ineffective_faults,
         system: system::to_raw(&scenario.system).into(),
         variants: OrderedMap::default(),
-        network: RawLink::from_diff(&network, &link::network()),
+        network: RawLink::from_diff(&network, &link::network()).into(),
         links: links.map(Into::into).collect(),
         cpu: scenario.cpu,
         tolerance: scenario.tolerance,

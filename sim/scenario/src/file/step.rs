@@ -26,7 +26,7 @@ use squall_yaml::{Either, FileProblems, InvalidValue, MergedFields, OrderedMap, 
 
 use super::Located;
 use super::client::ScenarioClient;
-use super::link::{RawLatency, RawProbability, RawRate, RawReorder};
+use super::link::{RawLatency, RawLoss, RawProbability, RawRate, RawReorder};
 use super::load::{self, LoadChange, RawLoad};
 use super::values::{NonEmptyList, RawNames, is_default};
 
@@ -258,7 +258,7 @@ pub(super) enum RawAction {
     /// Drop all packets on the selected links. `[A, B]` selects the links between A and B.
     Partition(RawLinks),
     /// Drop some of the packets on the selected links.
-    Loss(MergedFields<RawProbability, RawLinkEnds>),
+    Loss(MergedFields<RawLoss, RawLinkEnds>),
     /// Set the packet latency on the selected links. A bare duration applies to all links.
     Latency(Either<Time, MergedFields<RawLatency, RawLinkEnds>>),
     /// Duplicate some of the packets on the selected links.
@@ -371,7 +371,7 @@ impl RawAction {
             Self::Partition(sides) => {
                 StepAction::on_links(LinkFault::Cut, partitioned_links(sides)?)
             }
-            Self::Loss(loss) => link(loss.own, LinkFault::Loss(loss.common.into()))?,
+            Self::Loss(loss) => link(loss.own, loss.common.into_fault()?)?,
             Self::Latency(Either::Left(delay)) => {
                 let fault = LinkFault::Latency(RawLatency::from(delay).into());
                 StepAction::on_links(fault, Links::between(None, None))
@@ -469,6 +469,7 @@ impl RawAction {
                 Self::Latency(Either::Right(on(links, delay)))
             }
             LinkFault::Loss(loss) => Self::Loss(on(links, loss)),
+            LinkFault::BurstLoss(bursts) => Self::Loss(on(links, bursts)),
             LinkFault::Duplicate(probability) => Self::Duplicate(on(links, probability)),
             LinkFault::Corrupt(probability) => Self::Corrupt(on(links, probability)),
             LinkFault::Reorder(reorder) => Self::Reorder(on(links, reorder)),

@@ -492,7 +492,7 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             phase("steps: [{kill: }]"),
             &["9: phases[0].steps[0].kill: expected a string, found nothing"],
         ),
-        (phase("steps: [{loss: a}]"), &["9: phases[0].steps[0].loss: `percent` is missing"]),
+        (phase("steps: [{loss: a}]"), &["9: `loss` needs exactly one of `percent` and `bursts`"]),
         (
             phase("steps: [{loss: {percent: 250%, target: a}}]"),
             &[
@@ -576,8 +576,8 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             ],
         ),
         (
-            phase("steps: [{loss: {correlation: 1%, target: a}}]"),
-            &["9: phases[0].steps[0].loss: `percent` is missing"],
+            phase("steps: [{loss: {bursts: {to_bad: 1%}, target: a}}]"),
+            &["9: phases[0].steps[0].loss.bursts: `to_good` is missing"],
         ),
         (
             phase("steps: [{latency: {delay: 1ms, distribution: parteo, target: a}}]"),
@@ -727,6 +727,7 @@ fn every_fault_kind_parses_as_a_step() {
       - {rate: {rate: 8mbit, target: a}}
       - {bandwidth: {rate: 8mbit, target: a}}
       - {loss: {percent: 9%, correlation: 50%, target: a}}
+      - {loss: {bursts: {to_bad: 1%, to_good: 10%}, target: a}}
       - {stress: {cpu: 2, load: 90%, target: a}}
       - {disk: {slow: 20ms, path: '/data/**', operations: [sync], target: a}}
       - {disk: {full: true, target: a}}
@@ -758,6 +759,7 @@ fn every_fault_kind_parses_as_a_step() {
             "1000000 bytes per second",
             "1000000 bytes per second",
             "9% loss",
+            "loss in bursts of 100%, 9.090909% of the time",
             "1 stress 2 x 90%",
             "1 disk 20ms slower",
             "1 disk fails with error 28",
@@ -950,4 +952,23 @@ fn kubernetes_cluster_settings_parse() {
         }
     );
     assert_eq!(scenario.system.scale["backend"].value, 3);
+}
+
+/// A finding stores a hash of this text.
+#[test]
+fn network_is_written_in_a_stable_form() {
+    let bursts = "loss: {bursts: {to_bad: 1%, to_good: 10%}}";
+    for (network, written) in [
+        ("loss: 5%, rate: 10mbit", "{loss: {percent: 5%}, rate: 10mbit}".to_owned()),
+        ("rate: {rate: 10mbit}", "{rate: 10mbit}".to_owned()),
+        ("rate: {rate: 10mbit, queue: 1MB}", "{rate: {rate: 10mbit, queue: 1MB}}".to_owned()),
+        (bursts, format!("{{{bursts}}}")),
+    ] {
+        let text = format!(
+            "scenario: s\nsystem: {{compose: c.yml}}\nnetwork: {{{network}}}\nphases: [{{phase: p, for: 1s}}]"
+        );
+        let scenario = Scenario::read("s.yaml", &text).unwrap();
+        let text = squall_scenario::file::write::write(&scenario, "");
+        assert!(text.contains(&format!("\nnetwork: {written}\n")), "{text}");
+    }
 }

@@ -8,7 +8,9 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::disk::{self, ByteFilling};
 use squall_fault::http::{self, HttpMatch, MessageParts, MessageSide};
-use squall_fault::link::{JitterDistribution, LinkRate, PacketProbability, PacketReorder};
+use squall_fault::link::{
+    GilbertElliott, JitterDistribution, LinkRate, PacketProbability, PacketReorder,
+};
 use squall_fault::{HostFault, Link, LinkDelay, LinkFault, dns};
 use squall_scenario::file::LinkBaseline;
 use squall_scenario::file::link::network;
@@ -29,6 +31,7 @@ pub(super) fn link_fault() -> impl Strategy<Value = LinkFault> {
         Just(LinkFault::Cut),
         delay().prop_map(LinkFault::Latency),
         chance().prop_map(LinkFault::Loss),
+        bursts().prop_map(LinkFault::BurstLoss),
         chance().prop_map(LinkFault::Duplicate),
         chance().prop_map(LinkFault::Corrupt),
         reorder().prop_map(LinkFault::Reorder),
@@ -54,14 +57,19 @@ pub(super) fn host_fault() -> impl Strategy<Value = HostFault> {
 pub(super) fn network_link() -> impl Strategy<Value = Link> {
     let shape = select(DISTRIBUTIONS.to_vec());
     let delay = (millis(0..100), millis(0..3), shape, fraction());
-    (delay, chance(), option::of(rate()), 68..9_000_u16).prop_map(
-        |((latency, jitter, distribution, correlation), loss, rate, mtu)| Link {
+    let loss = prop_oneof![
+        chance().prop_map(|chance| (chance, None)),
+        bursts().prop_map(|bursts| (PacketProbability::NEVER, Some(bursts))),
+    ];
+    (delay, loss, option::of(rate()), 68..9_000_u16).prop_map(
+        |((latency, jitter, distribution, correlation), (loss, burst_loss), rate, mtu)| Link {
             latency,
             jitter,
             distribution,
             jitter_correlation: correlation,
             loss,
-            rate: rate.map(|it| LinkRate::new(it.bytes_per_second)),
+            burst_loss,
+            rate,
             mtu,
             ..network()
         },
@@ -91,6 +99,17 @@ fn delay() -> impl Strategy<Value = LinkDelay> {
 fn chance() -> impl Strategy<Value = PacketProbability> {
     (fraction(), prop_oneof![Just(0.0), fraction()])
         .prop_map(|(probability, correlation)| PacketProbability { probability, correlation })
+}
+
+fn bursts() -> impl Strategy<Value = GilbertElliott> {
+    (fraction(), fraction(), fraction(), fraction()).prop_map(
+        |(to_bad, to_good, loss_when_bad, loss_when_good)| GilbertElliott {
+            to_bad,
+            to_good,
+            loss_when_bad,
+            loss_when_good,
+        },
+    )
 }
 
 fn reorder() -> impl Strategy<Value = PacketReorder> {
