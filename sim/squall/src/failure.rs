@@ -65,6 +65,8 @@ pub struct Failed {
     pub report: Option<PathBuf>,
     /// The file of the finding, if the test has no code that a scenario file would lack.
     pub finding: Option<PathBuf>,
+    /// The file in which a property test has saved the case.
+    pub saved_case: Option<PathBuf>,
 }
 
 /// Returns the command for the current thread's test, with one seed or (`None`) all seeds. With a trace
@@ -155,6 +157,9 @@ impl Failed {
         }
         if let Some(path) = &self.finding {
             text.note("finding", &path.display().to_string())?;
+        }
+        if let Some(path) = &self.saved_case {
+            text.note("case", &path.display().to_string())?;
         }
         text.note("replay", &self.replay.to_string())?;
         Ok(text.into_inner())

@@ -10,7 +10,7 @@ use std::time::Duration;
 use squall_fault::Fault::{Deploy, Link, PowerOff, Process, Reset, Scale, Stall};
 use squall_fault::link::PacketProbability;
 use squall_fault::{Deployment, LinkDelay, LinkFault};
-use squall_host::Diagnostics;
+use squall_host::{Diagnostic, Diagnostics};
 use squall_scenario::file::{Located, ProcessAction, Scenario, ScenarioStep, StepAction};
 use squall_scenario::file::{RoleEvidence, RoleRule, ScenarioRole, texts};
 use squall_yaml::parse;
@@ -160,16 +160,8 @@ pub fn reset(links: Links) -> Fault {
 /// Panics if `text` is not one valid step.
 #[track_caller]
 pub fn step(text: &str) -> Fault {
-    if parse("", text).is_ok_and(|node| node.get("load").is_some()) {
-        return Fault { load: Some(text.to_owned()), ..fault(StepAction::Load(Vec::new())) };
-    }
-    let scenario = Test::new("").scenario;
-    match scenario
-        .read_planned_step(&scenario.file, &at_line(located(text)))
-        .map(<[_; 1]>::try_from)
-    {
-        Ok(Ok([step])) => Fault { step, is_generated: false, load: None, leaders: Vec::new() },
-        Ok(Err(_)) => panic!("`{text}` is several steps; write one for each workload"),
+    match Fault::parse(&here().file, located(text)) {
+        Ok(fault) => fault,
         Err(errors) => panic!("invalid step `{text}`\n{errors}"),
     }
 }
@@ -193,6 +185,22 @@ pub fn one_way(from: impl Names, to: impl Names) -> Links {
 }
 
 impl Fault {
+    /// Parses one step of a scenario file. Errors refer to `file` and the line of `text`.
+    pub(crate) fn parse(file: &str, text: Located<&str>) -> Result<Self, Diagnostics> {
+        let Located { line, value } = text;
+        if parse("", value).is_ok_and(|node| node.get("load").is_some()) {
+            let mut fault = fault(StepAction::Load(Vec::new()));
+            fault.step.line = line;
+            return Ok(Self { load: Some(value.to_owned()), ..fault });
+        }
+        let steps = Test::new("").scenario.read_planned_step(file, &at_line(text))?;
+        let Ok([step]) = <[_; 1]>::try_from(steps) else {
+            let error = Diagnostic::new(format!("`{value}` is several steps"));
+            return Err(error.help("write one for each workload").into());
+        };
+        Ok(Self { step, is_generated: false, load: None, leaders: Vec::new() })
+    }
+
     /// Sets the fault's start time, relative to the start of the scenario. Default: 0.
     #[must_use]
     pub fn at(mut self, at: Duration) -> Self {

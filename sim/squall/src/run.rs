@@ -127,11 +127,15 @@ impl Test {
 
         let default =
             if platform.is_some() { self.seeds.start.range() } else { self.seeds.clone() };
-        let seeds = seeds::select(default, env).map_err(Diagnostics::from)?;
+        let seeds = match self.saved_seed {
+            Some(seed) => seed.range(),
+            None => seeds::select(default, env).map_err(Diagnostics::from)?,
+        };
         let programs = self.registry(cases)?;
         let faults =
             if self.fails_each_call { Vec::new() } else { self.all_faults(&programs, cases)? };
-        let testbed = self.testbed(&programs, &faults, !self.fails_each_call)?;
+        let explore = !self.fails_each_call && self.saved_seed.is_none();
+        let testbed = self.testbed(&programs, &faults, explore)?;
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
 
         let mut result = match &platform {
@@ -243,7 +247,8 @@ impl Test {
                 replay: Replay::default(),
                 report: None,
                 finding: None,
-                has_other_seed: false,
+                saved_case: None,
+                has_other_seed: self.saved_seed.is_some() && !self.seeds.contains(&seed),
                 call: None,
             }))),
         }

@@ -68,6 +68,8 @@ pub struct Test {
     pub(crate) operations: Option<Vec<Operation>>,
     pub(crate) checks: Vec<(String, RunCheck)>,
     pub(crate) seeds: Range<u64>,
+    /// The seed of a saved case. Such a test runs only this seed, and generates no further faults.
+    pub(crate) saved_seed: Option<u64>,
     pub(crate) problems: Vec<Diagnostic>,
     pub(crate) permissions: ProjectPermissions,
 }
@@ -208,6 +210,7 @@ impl Test {
             operations: None,
             checks: Vec::new(),
             seeds: seeds::DEFAULT,
+            saved_seed: None,
             problems: Vec::new(),
             permissions: ProjectPermissions::default(),
         }

@@ -967,7 +967,7 @@ fn network_is_written_in_a_stable_form() {
         let text = format!(
             "scenario: s\nsystem: {{compose: c.yml}}\nnetwork: {{{network}}}\nphases: [{{phase: p, for: 1s}}]"
         );
-        let scenario = Scenario::read("s.yaml", &text).unwrap();
+        let scenario = Scenario::read("s.yaml".into(), &text).unwrap();
         let text = squall_scenario::file::write::write(&scenario, "");
         assert!(text.contains(&format!("\nnetwork: {written}\n")), "{text}");
     }

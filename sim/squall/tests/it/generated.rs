@@ -50,7 +50,7 @@ fn system() -> Test {
     test
 }
 
-fn set() -> Test {
+pub(crate) fn set() -> Test {
     let mut test = system();
     test.generate(Generator::Set, "store").function("add", add).function("read", read);
     test

@@ -11,3 +11,5 @@ mod parallel;
 mod real;
 mod replay;
 mod report;
+#[cfg(feature = "proptest")]
+mod saved_cases;
