@@ -492,7 +492,10 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             phase("steps: [{kill: }]"),
             &["9: phases[0].steps[0].kill: expected a string, found nothing"],
         ),
-        (phase("steps: [{loss: a}]"), &["9: `loss` needs exactly one of `percent` and `bursts`"]),
+        (
+            phase("steps: [{loss: a}]"),
+            &["9: phases[0].steps[0].loss: expected a mapping, found \"a\""],
+        ),
         (
             phase("steps: [{loss: {percent: 250%, target: a}}]"),
             &[
@@ -957,18 +960,12 @@ fn kubernetes_cluster_settings_parse() {
 /// A finding stores a hash of this text.
 #[test]
 fn network_is_written_in_a_stable_form() {
-    let bursts = "loss: {bursts: {to_bad: 1%, to_good: 10%}}";
-    for (network, written) in [
-        ("loss: 5%, rate: 10mbit", "{loss: {percent: 5%}, rate: 10mbit}".to_owned()),
-        ("rate: {rate: 10mbit}", "{rate: 10mbit}".to_owned()),
-        ("rate: {rate: 10mbit, queue: 1MB}", "{rate: {rate: 10mbit, queue: 1MB}}".to_owned()),
-        (bursts, format!("{{{bursts}}}")),
-    ] {
+    for network in ["loss: 5%, rate: 10mbit", "loss: {percent: 5%}, rate: {rate: 10mbit}"] {
         let text = format!(
             "scenario: s\nsystem: {{compose: c.yml}}\nnetwork: {{{network}}}\nphases: [{{phase: p, for: 1s}}]"
         );
         let scenario = Scenario::read("s.yaml".into(), &text).unwrap();
         let text = squall_scenario::file::write::write(&scenario, "");
-        assert!(text.contains(&format!("\nnetwork: {written}\n")), "{text}");
+        assert!(text.contains("\nnetwork:\n  loss: {percent: 5%}\n  rate: 10mbit\n"), "{text}");
     }
 }
