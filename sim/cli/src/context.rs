@@ -60,7 +60,7 @@ impl Context {
     ) -> Result<Project, Diagnostics> {
         reject_as_scenario(file)?;
         let project = Project::read(file, selection, &self.programs, self.frontend.clone())?;
-        let project = project.with_findings(file, selection);
+        let project = project.with_findings(file, selection)?;
         Ok(match &self.recorded_findings {
             Some(files) => project.retain_findings(files),
             None => project,
@@ -81,10 +81,11 @@ impl Context {
     }
 
     /// Opens the testbed of a simulated run, and plans the run. Prints any error.
-    pub(crate) fn plan(&self, run: &SelectedRun) -> Result<(Testbed, PlannedRun), CommandExit> {
+    pub(crate) fn plan(&self, run: &mut SelectedRun) -> Result<(Testbed, PlannedRun), CommandExit> {
         let file = &run.file.path;
         run.file.note.iter().for_each(print_stderr);
         let testbed = self.simulated(file, &run.selection).map_err(self.reject(file))?;
+        let testbed = crate::replay::select_experiments(run, testbed);
         let planned = testbed.plan(run.seed).map_err(reject_input)?;
         Ok((testbed, planned))
     }

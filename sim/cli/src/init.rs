@@ -119,7 +119,7 @@ pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
     files::write(path, |out| out.write_all(text.as_bytes()))?;
     let command = context.saved_scenario_command(file, path);
     print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
-    if squall_testbed::finding::directory(file).is_ok_and(|it| it.exists()) && !selects_run {
+    if squall_finding::directory(file).is_ok_and(|it| it.exists()) && !selects_run {
         print_stderr(format_args!(
             "note: the saved findings of {} do not apply to it; to keep one, change its `finding.source`",
             file.display()

@@ -62,7 +62,7 @@ pub(crate) struct InspectArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
-    /// FILE, if it is the record of one run.
+    /// FILE, if it is the record of one run of this release.
     #[arg(skip)]
     pub(crate) record: Option<PathBuf>,
 }
@@ -82,11 +82,11 @@ Exit status: 0, 2 if there is nothing to inspect, or 3 if the run is not reprodu
 the status of `squall run`";
 
 /// Runs `squall inspect`.
-pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
+pub(crate) fn inspect(args: &mut InspectArgs, context: &Context) -> CommandResult {
     if let Some(file) = &args.pcap {
         files::check(file, OutputFormat::CAPTURE)?;
     }
-    let (_, run) = context.plan(&args.run)?;
+    let (_, run) = context.plan(&mut args.run)?;
     for host in args.shell.iter().chain(&args.core) {
         run.plan.check_host(host).map_err(reject_input)?;
     }

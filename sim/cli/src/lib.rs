@@ -159,6 +159,7 @@ impl Cli {
         let failure = expected.filter(|it| it.verdict == Verdict::Failed);
         let recorded_findings = failure.map(|it| it.accepted.clone());
         self.programs.project_name = expected.and_then(|it| it.project_name());
+        self.programs.commits = expected.into_iter().flat_map(|it| it.commits()).collect();
         self.programs.view = Some(ProjectView::default());
         let context = &Context {
             programs: self.programs,
@@ -189,8 +190,11 @@ fn resolve_inputs(args: &mut CliArgs) -> Result<(), CommandExit> {
     }
     if let CliCommand::Inspect(inspect) = &mut args.command {
         let file = &inspect.run.file.path;
-        inspect.record = record::is_single_run(file).then(|| file.clone());
+        let record = record::is_single_run(file).then(|| file.clone());
         replay::resolve_record(&mut inspect.run, &mut args.permissions)?;
+        // The failure can have another time in this release.
+        let release = inspect.run.expected.as_ref().and_then(|it| it.other_release());
+        inspect.record = record.filter(|_| release.is_none());
     }
     if let CliCommand::Sweep(sweep) = &mut args.command
         && !sweep.merge
@@ -204,14 +208,14 @@ fn resolve_inputs(args: &mut CliArgs) -> Result<(), CommandExit> {
 
 fn execute(command: CliCommand, context: &Context) -> CommandResult {
     match command {
-        CliCommand::Run(args) => run::run(&args, context),
+        CliCommand::Run(mut args) => run::run(&mut args, context),
         CliCommand::Sweep(args) if args.merge => sweep::merge(&args, &context.invocation),
         CliCommand::Sweep(args) => sweep::sweep(&args, context),
         CliCommand::Compare(args) => compare::compare(&args, context),
         CliCommand::Init(args) => init::init(&args, context),
-        CliCommand::Shrink(args) => shrink::shrink(&args, context),
-        CliCommand::Why(args) => why::why(&args, context),
-        CliCommand::Inspect(args) => inspect::inspect(&args, context),
+        CliCommand::Shrink(mut args) => shrink::shrink(&mut args, context),
+        CliCommand::Why(mut args) => why::why(&mut args, context),
+        CliCommand::Inspect(mut args) => inspect::inspect(&mut args, context),
         CliCommand::Report(args) => report::report(&args, &context.invocation),
         CliCommand::Clean { images: true, .. } => clean::images(),
         CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),
@@ -225,7 +229,7 @@ fn execute(command: CliCommand, context: &Context) -> CommandResult {
             let mut settings = squall_service::settings();
             settings.insert("run", squall_platform_simulated::settings_of_real_programs());
             let schema = file::schema(&settings, &context.programs.invariants);
-            check_stdout(output::print_json(&schema))?;
+            check_stdout(output::print_indented(&schema))?;
             Ok(CommandExit::Passed)
         }
     }

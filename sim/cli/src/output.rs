@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::os::fd::AsFd;
 
 use serde::Serialize;
+use squall_record::Versioned;
 use squall_report::text::{self, TextReport, Verbosity};
 
 use crate::exit::print_stderr;
@@ -46,8 +47,12 @@ impl OutputArgs {
     }
 }
 
-/// Prints a value to stdout as indented JSON.
-pub(crate) fn print_json(value: &impl Serialize) -> io::Result<()> {
+/// Prints the fields of a result and the format number to stdout, as indented JSON.
+pub(crate) fn print_json(result: &impl Serialize) -> io::Result<()> {
+    print_indented(&Versioned::new(result))
+}
+
+pub(crate) fn print_indented(value: &impl Serialize) -> io::Result<()> {
     let mut out = io::stdout().lock();
     serde_json::to_writer_pretty(&mut out, value)?;
     writeln!(out)

@@ -1,37 +1,43 @@
 //! Reads a record written by `squall run --record`.
 
-use std::io;
+use std::fmt::Display;
 use std::path::Path;
 
 use squall_host::{Diagnostic, Origin};
 use squall_record::untrusted::one_line;
 use squall_record::{Invocation, RunRecord, shell_quote};
 use squall_scenario::Secrets;
+use squall_stored::ReadError;
 
 use crate::exit::{CommandExit, bad_input, print_stderr};
 
 /// Maximum length of the recorded options in a warning, in characters.
 const OPTIONS_CHARS_MAX: usize = 500;
 
+const WRITE_ONE: &str = "`squall run FILE --record run.json` writes one";
+
 /// Reads a record, removes its control characters, and restricts its replay command to the
 /// permissions of `reader`. Prints any error.
 pub(crate) fn read(file: &Path, reader: &Invocation) -> Result<RunRecord, CommandExit> {
-    let record = crate::input::read(file)
-        .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
-        .and_then(check_times);
-    let mut record: RunRecord = record.map_err(|error| {
-        let help = if !is_single_run(file) {
-            "`squall run FILE --record run.json` writes one"
-        } else if error.kind() == io::ErrorKind::UnexpectedEof {
-            "the file is truncated; record the run again"
-        } else {
-            "if another version of Squall wrote it, record the run again"
-        };
+    let reject = |error: &dyn Display, help: &str| {
         bad_input(format_args!(
             "{}: cannot read the record: {error}\n  help: {help}",
             file.display()
         ))
+    };
+    let bytes = crate::input::read(file).map_err(|error| reject(&error, WRITE_ONE))?;
+    let mut record = squall_stored::read_record(&bytes).map_err(|error| {
+        let help = match &error {
+            ReadError::Invalid(error) if error.is_eof() && is_single_run(file) => {
+                "the file is truncated; record the run again"
+            }
+            _ => error.help().unwrap_or(WRITE_ONE),
+        };
+        reject(&error, help)
     })?;
+    if !has_valid_times(&record) {
+        return Err(reject(&"a time exceeds the limit of 100 years", WRITE_ONE));
+    }
     Secrets::default().mask(&mut record);
     let omitted = record.origin.replay.as_mut().map(|replay| replay.restrict_to(reader));
     if let Some(options) = omitted.filter(|options| !options.is_empty()) {
@@ -73,14 +79,11 @@ fn read_start(file: &Path) -> String {
     String::from_utf8_lossy(&start.unwrap_or_default()).split_whitespace().collect()
 }
 
-/// Rejects times that no run reaches. A report allocates memory in proportion to a run's duration.
-fn check_times(record: RunRecord) -> io::Result<RunRecord> {
+/// Returns false for times that no run reaches. A report allocates memory in proportion to a run's duration.
+fn has_valid_times(record: &RunRecord) -> bool {
     const TIME_MAX_MS: u64 = 100 * 365 * 24 * 3_600_000;
     let phases = record.summary.phases.iter().flat_map(|phase| [phase.from_ms, phase.to_ms]);
     let requests = record.requests.iter().map(|one| one.sent_us.saturating_add(one.latency_us));
     let mut times_ms = phases.chain(requests.map(|time_us| time_us / 1000));
-    if record.summary.virtual_ms > TIME_MAX_MS || times_ms.any(|time_ms| time_ms > TIME_MAX_MS) {
-        return Err(io::Error::other("a time exceeds the limit of 100 years"));
-    }
-    Ok(record)
+    record.summary.virtual_ms <= TIME_MAX_MS && times_ms.all(|time_ms| time_ms <= TIME_MAX_MS)
 }

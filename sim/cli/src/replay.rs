@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 
 use squall_record::untrusted::one_line;
 use squall_record::{
-    Invocation, MaskedOption, PlatformKind, Replay, RunRecord, Selection, Summary, Verdict,
-    as_operand,
+    Invocation, MaskedOption, PlatformKind, Replay, RunRecord, Selection, Signature, Summary,
+    Verdict, as_operand,
 };
 use squall_scenario::ScenarioPlan;
-use squall_testbed::PlannedRun;
 use squall_testbed::fingerprint::{self, Fingerprint};
+use squall_testbed::{PlannedRun, Testbed};
 
 use crate::args::{RunArgs, SelectedRun};
 use crate::exit::{CommandExit, bad_input, print_stderr};
@@ -33,9 +33,13 @@ const RECORDED_OPTIONS: &str =
 pub(crate) struct ExpectedRun {
     trace_hash: String,
     pub(crate) verdict: Verdict,
+    /// The default failure.
+    failure: Option<Signature>,
     /// The files of the accepted findings that occurred.
     pub(crate) accepted: Vec<String>,
     nondeterminism: Vec<String>,
+    /// The version of Squall that wrote the record, if it is known.
+    release: Option<String>,
     /// Empty if the record has none.
     fingerprint: Fingerprint,
 }
@@ -124,6 +128,29 @@ fn restore_credentials(recorded: &mut Selection, given: &Selection) -> Result<()
     Ok(())
 }
 
+/// Omits the recorded experiments that this release does not have. If the run did not pass, selects all instead.
+pub(crate) fn select_experiments(run: &mut SelectedRun, testbed: Testbed) -> Testbed {
+    let Some(expected) = run.expected.as_ref().filter(|it| it.other_release().is_some()) else {
+        return testbed;
+    };
+    let current = testbed.base().scenario.experiments();
+    let names = &mut run.selection.experiments;
+    let missing = Vec::from_iter(names.extract_if(.., |name| !current.contains(name)));
+    if missing.is_empty() {
+        return testbed;
+    }
+
+    if expected.verdict != Verdict::Passed {
+        names.clear();
+    }
+    print_stderr(format_args!(
+        "warning: there is no longer an experiment `{}`, so this run has {}",
+        one_line(&missing.join("` or `"), TEXT_CHARS_MAX),
+        if names.is_empty() { "all current ones" } else { "only the other recorded ones" }
+    ));
+    testbed.with_experiments(names.clone())
+}
+
 /// Validates the value of `--expect-trace`.
 pub(crate) fn parse_trace_hash(text: &str) -> Result<String, String> {
     if !(4..=16).contains(&text.len()) || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
@@ -186,9 +213,16 @@ pub(crate) fn check_recorded(
 
 impl ExpectedRun {
     pub(crate) fn new(summary: Summary, fingerprint: Fingerprint) -> Self {
+        let failure = Signature::all(&summary).into_iter().next();
         let Summary { trace_hash, verdict, accepted, nondeterminism, .. } = summary;
         let accepted = accepted.into_iter().map(|it| it.file).collect();
-        Self { trace_hash, verdict, accepted, nondeterminism, fingerprint }
+        Self { trace_hash, verdict, failure, accepted, nondeterminism, release: None, fingerprint }
+    }
+
+    /// Returns the version that wrote the record, if it is not this one. A seed can then have another trace.
+    pub(crate) fn other_release(&self) -> Option<String> {
+        let other = self.release.as_ref().filter(|it| *it != crate::VERSION);
+        other.map(|it| one_line(it, TEXT_CHARS_MAX))
     }
 
     /// Compares a run with this one, and prints the result.
@@ -202,6 +236,20 @@ impl ExpectedRun {
         let verdict = summary.verdict.as_str();
         if (trace, summary.verdict) == (&self.trace_hash, self.verdict) {
             print_stderr(format_args!("reproduced: {verdict} with trace {trace}"));
+            return Ok(());
+        }
+
+        let has_failure =
+            |own: &Signature| Signature::all(summary).iter().any(|it| it.matches(own));
+        if let Some(release) = self.other_release()
+            && summary.verdict == self.verdict
+            && self.failure.as_ref().is_none_or(has_failure)
+        {
+            print_stderr(format_args!(
+                "repeated: {verdict}{} with another trace, {trace}; Squall {release} recorded {}",
+                if self.failure.is_some() { " in the same way" } else { "" },
+                one_line(&self.trace_hash, TEXT_CHARS_MAX)
+            ));
             return Ok(());
         }
 
@@ -238,6 +286,13 @@ impl ExpectedRun {
 
     pub(crate) fn project_name(&self) -> Option<String> {
         self.fingerprint.get(fingerprint::PROJECT_NAME).cloned()
+    }
+
+    /// Returns each Git revision of the run, and its commit.
+    pub(crate) fn commits(&self) -> impl Iterator<Item = (String, String)> {
+        self.fingerprint.iter().filter_map(|(name, commit)| {
+            Some((name.strip_prefix(fingerprint::REVISION)?.to_owned(), commit.clone()))
+        })
     }
 
     /// Prints a warning if `trace_hash` is not that of this run.

@@ -30,7 +30,7 @@ use crate::{files, origin, replay};
 use log_filter::LogFilter;
 
 /// Runs `squall run`.
-pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &mut RunArgs, context: &Context) -> CommandResult {
     let file = &args.run.file.path;
     let output = args.output;
     let started = Instant::now();
@@ -64,6 +64,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
         }
         testbed => testbed.map_err(context.reject(file))?,
     };
+    let testbed = replay::select_experiments(&mut args.run, testbed);
     let run = testbed.plan(args.run.seed).map_err(reject_input)?;
     let plan = &run.plan;
     let seed = run.seed;

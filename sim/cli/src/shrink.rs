@@ -11,14 +11,15 @@ use std::path::Path;
 
 use squall_explore::SystemLayout;
 use squall_explore::shrink::{CheckFailure, ShrinkGoal, ShrinkStatistics, Shrinker};
+use squall_finding::{Destination, FindingFile};
 use squall_record::Verdict;
 use squall_record::sweep::DistinctFailure;
 use squall_scenario::Scenario;
-use squall_sweep::finding::{Destination, Finding};
+use squall_scenario::file::FailureSize;
+use squall_sweep::finding::Finding;
 use squall_sweep::shrink::{RunResult, run_once, search};
 use squall_sweep::{Executor, Stop, SweepScenario};
 use squall_testbed::PlannedRun;
-use squall_testbed::finding::FindingFile;
 
 use crate::args::{FailureArg, ShrinkArgs, reject_branch};
 use crate::context::Context;
@@ -48,13 +49,15 @@ pub(crate) enum Shrunk {
     Nothing(Verdict),
     /// The file and the number of runs. A simulator error is not a finding.
     Saved(Option<Box<FindingFile>>, u64),
+    /// A concurrent command has saved the failure in this file.
+    Duplicate(Box<FindingFile>),
 }
 
 /// Runs `squall shrink`.
-pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
+pub(crate) fn shrink(args: &mut ShrinkArgs, context: &Context) -> CommandResult {
     reject_branch(&args.run.selection)?;
     let path = output::path(args)?;
-    let (testbed, run) = context.plan(&args.run)?;
+    let (testbed, run) = context.plan(&mut args.run)?;
     output::check_paths(&run.plan.scenario, &path, context)?;
     if args.run.expected.is_some() {
         replay::compare_fingerprint(&args.run, &run.plan);
@@ -81,7 +84,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
             let mut finding = finding.map_err(context.reject(Path::new(&source.file)))?;
             measure(&mut finding, &executor, TRIALS_MAX.min(args.max_runs - runs), &[])?;
         }
-        Shrunk::Saved(..) => {}
+        Shrunk::Saved(..) | Shrunk::Duplicate(_) => {}
     }
     Ok(CommandExit::Failed)
 }
@@ -136,8 +139,20 @@ impl Shrink<'_> {
         let goal = ShrinkGoal { failure, layout: &layout, runs_max: self.runs_max };
         let shrinker = Shrinker::new(&scenario, goal);
 
+        // Shrinking minimizes the size, so that of the original run is saved.
+        let size = first.sizes.iter().find(|(check, _)| *check == failure.signature.check);
+        let goal = (&failure.signature, FailureSize(size.map(|(_, size)| *size)));
+
+        let saved =
+            matches!(self.destination, Destination::New(_)).then(|| self.source.source().lock());
+        let mut files = saved.iter().flat_map(|it| &it.open);
+        if let Some(file) = files.find(|it| it.id.signature.matches(&failure.signature)) {
+            return Ok(Shrunk::Duplicate(Box::new(file.clone())));
+        }
         // Guests can see the file in their directory, so it must exist during all further runs.
-        self.save(&shrinker.best(), &failure.signature, &first)?;
+        self.save(&shrinker.best(), goal, &first)?;
+        drop(saved);
+
         let mut printed = shrinker.best().statistics;
         let (shrunk, mut expected, stop) = search(executor, testbed, shrinker, &first, |now| {
             let is_smaller = now.size.to_string() != printed.size.to_string();
@@ -146,7 +161,7 @@ impl Shrink<'_> {
                 printed = now.clone();
             }
         });
-        let mut file = self.save(&shrunk, &failure.signature, &expected)?;
+        let mut file = self.save(&shrunk, goal, &expected)?;
         print_statistics(&shrunk.statistics, stop.as_ref());
 
         // The original run preceded the file, which can change its trace.
@@ -169,7 +184,7 @@ impl Shrink<'_> {
             } else if !fails || !std::mem::take(&mut may_differ) {
                 return Err(file.report_different(&expected, &replayed));
             }
-            file = self.save(&shrunk, &failure.signature, &replayed)?;
+            file = self.save(&shrunk, goal, &replayed)?;
             expected = replayed;
         }
 
@@ -185,13 +200,13 @@ impl Shrink<'_> {
         let Some(signature) = self.failure.select(&signatures)? else { return Ok(None) };
 
         print_stderr(format_args!("fails at seed {}: {signature}", self.run.seed));
-        let others = signatures.iter().filter(|other| !other.matches(&signature));
+        let others = signatures.iter().filter(|other| !other.preserves(&signature));
         let others = Vec::from_iter(others.map(ToString::to_string));
         if !others.is_empty() {
             print_stderr(format_args!("fails as well: {}", others.join(", ")));
         }
 
-        let matching = first.failures.iter().find(|one| one.signature.matches(&signature));
+        let matching = first.failures.iter().find(|one| one.signature.preserves(&signature));
         Ok(matching.map(|one| CheckFailure { signature, ..one.clone() }))
     }
 }

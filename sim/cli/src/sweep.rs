@@ -26,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use squall_host::Diagnostic;
+use squall_record::Versioned;
 use squall_record::calls::{CallInventory, CallScope};
 use squall_record::sweep::{
     SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, SweepVerdict,
@@ -462,7 +463,7 @@ impl<'a> SweepRunner<'a> {
             && self.calls.is_none()
             && !outcome.verdict.has_passed_checks()
             && self.tally.counts().not_passed() <= PRINTED_MAX;
-        self.line(&format!("{}\n", serde_json::json!(outcome)))?;
+        self.line(&format!("{}\n", serde_json::json!(Versioned::new(outcome))))?;
         if is_shown {
             self.context.frontend.show_status(None);
             write_outcome(&mut TextStdout::default(), outcome)?;
@@ -478,7 +479,7 @@ impl<'a> SweepRunner<'a> {
         self.tally.add(outcome);
         self.not_passed.push(outcome.clone());
         // `--output` must get the failure even if stdout is closed.
-        let result = self.line(&format!("{}\n", serde_json::json!(outcome)));
+        let result = self.line(&format!("{}\n", serde_json::json!(Versioned::new(outcome))));
         if self.error.as_ref().is_none_or(|error| error.kind() == io::ErrorKind::BrokenPipe) {
             self.error = result.err().or(self.error.take());
         }

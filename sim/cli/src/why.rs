@@ -92,7 +92,7 @@ impl std::str::FromStr for RequestSelector {
 }
 
 /// Runs `squall why`.
-pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
+pub(crate) fn why(args: &mut WhyArgs, context: &Context) -> CommandResult {
     if args.causality {
         return causality::run(args, context);
     }
@@ -100,7 +100,7 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
         files::check(file, OutputFormat::REQUEST_TRACE)?;
     }
 
-    let (_, run) = context.plan(&args.run)?;
+    let (_, run) = context.plan(&mut args.run)?;
     let options = RunOptions { records_guest_requests: true, ..run.options() };
     let mut record = run.simulate_with(&options, Arc::new(()), None).map_err(simulator_error)?;
     replay::check_recorded(&args.run, &run, &context.invocation, &record.summary)?;

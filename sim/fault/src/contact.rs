@@ -1,9 +1,12 @@
 //! The ways in which a host depends on another, through which a fault can affect it.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What a host did or observed in relation to a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum ContactKind {
     /// It sent a SYN, data or a datagram to a service port of the peer.

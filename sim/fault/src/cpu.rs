@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Percent;
@@ -21,7 +22,7 @@ pub struct CpuModel {
 }
 
 /// Busy loops that share the process's CPU limit (`stress-ng --cpu WORKERS --cpu-load LOAD`).
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CpuLoad {
     pub workers: u32,
     /// Fraction of a core that each loop tries to use, from 0 to 1.

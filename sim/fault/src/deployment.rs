@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::FaultClass;
@@ -12,7 +13,7 @@ use crate::FaultClass;
 pub const CURRENT_VERSION: &str = ".";
 
 /// The deployment of another version of the system, described by its differences from the scenario's `system`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Deployment {
     /// The Git revision or directory from which the project's files are read.
@@ -39,7 +40,7 @@ pub struct Deployment {
 }
 
 /// A `kubectl` subcommand.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum KubectlVerb {
     /// `kubectl delete pod` for each pod of the target.
@@ -51,7 +52,7 @@ pub enum KubectlVerb {
 }
 
 /// An action of Chaos Mesh's PodChaos.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum PodFault {
     /// Deletes the pod. Its controller starts a replacement.

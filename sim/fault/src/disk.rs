@@ -56,7 +56,7 @@ impl DiskOperation {
 }
 
 /// A disk fault and the operations that it affects.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DiskRule {
     /// Pattern for the affected files (see `squall_host::pattern::path`); `None` for all files.
     pub path: Option<String>,
@@ -82,7 +82,7 @@ impl DiskRule {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskEffect {
     /// Delays the operation without blocking other operations.
@@ -106,7 +106,7 @@ pub enum ByteFilling {
 
 /// A permanent change to the files of a stopped container. A `path` is a pattern for the candidate
 /// files (see `squall_host::pattern::text`), of which the seed selects one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FileDamage {
     /// Removes everything that the container wrote.
@@ -144,14 +144,14 @@ pub enum UnsyncedDiscard {
 }
 
 /// A change that a power loss discarded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DiscardedChange {
     /// The file's path before the power loss.
     pub path: String,
     pub kind: DiscardedKind,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DiscardedKind {
     /// The file's length was reverted.

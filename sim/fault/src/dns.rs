@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::RuleHit;
 
 /// A DNS fault and the lookups that it affects.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DnsRule {
     /// Patterns for the affected names: a trailing `*` matches any suffix, and `?` matches one
     /// character. Empty for all names.

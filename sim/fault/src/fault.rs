@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::disk::{DiskEffect, DiskRule, FileDamage};
@@ -10,7 +11,7 @@ use crate::{Deployment, HostFault, KubectlVerb, LinkFault, PodFault, ProcessActi
 
 /// An operation that injects a fault, reconfigures the system or repairs it. It does not include its
 /// targets or its trigger.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
     Process(ProcessAction),

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::ClockSkew;
@@ -14,7 +15,7 @@ use crate::{Kind, RuleHit, disk, dns, http};
 pub struct HostId(pub u32);
 
 /// A fault on a host.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HostFault {
     Stress(Vec<CpuLoad>),

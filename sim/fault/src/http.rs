@@ -15,7 +15,7 @@ use crate::{Percent, RuleHit};
 /// An HTTP fault and the messages that it affects. Effects apply in the order abort, delay,
 /// replace, patch. Conditions and message parts are not serialized, because they may contain
 /// credentials.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HttpRule {
     /// The listening port that the rule affects. `None` selects all of the program's ports, as
     /// service mesh faults do.
@@ -116,7 +116,7 @@ impl PartialEq for TextRegex {
 
 impl Eq for TextRegex {}
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HttpEffect {
     /// Closes the connection instead of delivering the message.
     pub abort: bool,

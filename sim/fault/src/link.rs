@@ -124,7 +124,7 @@ pub enum JitterDistribution {
 }
 
 /// The probability of a per-packet event, optionally correlated with the previous packet.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PacketProbability {
     /// Probability of the event, from 0 to 1.
     pub probability: f64,
@@ -175,7 +175,7 @@ impl GilbertElliott {
 
 /// Packet reordering: selected packets are sent immediately, ahead of earlier packets that are
 /// still delayed.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PacketReorder {
     pub chance: PacketProbability,
     /// Only every Nth packet can be reordered. 0 and 1 mean every packet.
@@ -187,7 +187,7 @@ impl PacketReorder {
 }
 
 /// A bandwidth limit: a token bucket with a queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LinkRate {
     pub bytes_per_second: u64,
     /// Bucket size: the bytes that can be sent at once after an idle period.

@@ -2,11 +2,12 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{FailedCheck, Invariant, Signature, Summary};
+use crate::{FailedCheck, Invariant, PropertyKind, Signature, Summary};
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AcceptedFailure {
     pub check: FailedCheck,
     /// The file of the finding.
@@ -18,6 +19,9 @@ impl Summary {
     /// Sets the accepted failures, and removes the results of their checks.
     pub fn accept(&mut self, accepted: Vec<AcceptedFailure>) {
         self.accepted = accepted;
+        self.scope.has_unrun_tests = self.invariants.iter().any(|it| {
+            stops_at_failure(it) && (self.is_accepted(it) || reports_only_failed_tests(it))
+        });
         let invariants = std::mem::take(&mut self.invariants);
         self.invariants = invariants.into_iter().filter(|it| !self.is_accepted(it)).collect();
 
@@ -38,9 +42,12 @@ impl Summary {
         result.passed == Some(false) && self.accepted.iter().any(|it| it.check == check)
     }
 
-    /// Returns what follows the verdict in reports: the accepted failures, and [`Self::exits`].
+    /// Returns what follows the verdict in reports: the accepted failures, those that are too large, and
+    /// [`Self::exits`].
     pub fn verdict_notes(&self) -> Vec<String> {
-        self.accepted.iter().map(ToString::to_string).chain(self.exits.iter().cloned()).collect()
+        let exceeded = self.exceeded.iter().map(|it| it.reason.clone());
+        let accepted = self.accepted.iter().map(ToString::to_string);
+        accepted.chain(exceeded).chain(self.exits.iter().cloned()).collect()
     }
 }
 
@@ -49,6 +56,28 @@ fn reports_only_failed_tests(result: &Invariant) -> bool {
     let example = result.property.as_ref().and_then(|property| property.example.as_ref());
     result.symptom.as_ref().is_some_and(|it| it.has_failed_tests)
         && example.is_some_and(|it| it.exit_status == Some(1))
+}
+
+/// Returns true for a failed command whose options or output show that it ends at a failed test.
+fn stops_at_failure(result: &Invariant) -> bool {
+    const OPTIONS: [&str; 7] = [
+        "--exitfirst",
+        "--maxfail",
+        "--bail",
+        "--fail-fast",
+        "--failfast",
+        "-failfast",
+        "--stop-on-failure",
+    ];
+    let Some(property) = result.property.as_ref().filter(|it| it.kind == PropertyKind::Command)
+    else {
+        return false;
+    };
+    let mut words = result.name.split([' ', '=', '`', '\'', '"']);
+    // pytest prints this for `-x`, also if the option is in its configuration.
+    property.example.as_ref().is_some_and(|it| it.details.to_string().contains("! stopping after "))
+        || words.clone().skip_while(|it| !it.ends_with("pytest")).any(|it| it == "-x")
+        || words.any(|it| OPTIONS.contains(&it))
 }
 
 impl fmt::Display for AcceptedFailure {

@@ -1,5 +1,6 @@
 //! What a container was doing when it was killed or paused, lost power, or reached a failpoint.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 pub use squall_fault::activity::{
     FileActivity, FileChange, FileChangeKind, GuestActivity, ThreadActivity,
@@ -12,7 +13,7 @@ use crate::{Line, Name, RunRecord};
 const LAST_LINES: usize = 5;
 
 /// The state of a fault's target at one instant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TargetActivity {
     /// Microseconds since the start of the run.
     pub at_us: u64,
@@ -27,7 +28,7 @@ pub struct TargetActivity {
     pub discarded_omitted: usize,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ActivityTrigger {
     /// SIGKILL, from a step or from the control plane.
@@ -39,7 +40,7 @@ pub enum ActivityTrigger {
 }
 
 /// An activity with the log lines that preceded it. Reports need nothing else to show it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ActivityExcerpt {
     pub activity: TargetActivity,
     /// The container's last lines, oldest first. Empty if the log may have dropped them.

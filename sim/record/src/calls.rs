@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_fault::disk::UnsyncedDiscard::{self, All, Data, Random};
 use squall_fault::failpoint::SyscallClass;
@@ -30,7 +31,7 @@ pub enum CallScope {
 }
 
 /// The distinct calls of a run without faults.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CallInventory {
     /// The calls between services, and then the syscalls. Both are ordered by service and time.
     pub rows: Vec<CallRow>,
@@ -38,7 +39,7 @@ pub struct CallInventory {
     pub notes: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CallRow {
     #[serde(flatten)]
     pub call: DistinctCall,
@@ -47,7 +48,7 @@ pub struct CallRow {
 }
 
 /// Selects one call of a service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct DistinctCall {
     pub caller: String,
     #[serde(flatten)]
@@ -56,7 +57,7 @@ pub struct DistinctCall {
     pub phase: usize,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum CallTarget {
     /// The first matching call to another service. Written as `payments POST /refund`.
@@ -83,14 +84,16 @@ pub enum CallTarget {
 
 /// One fault at one call. Written as `response-lost shop payments POST /refund` or
 /// `kill-after db sync /data/log #7`, with a prefix such as `2:` for a phase other than the first.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct CallFault {
     pub kind: CallFaultKind,
     #[serde(flatten)]
     pub call: DistinctCall,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(try_from = "String", into = "String")]
 pub enum CallFaultKind {
     RequestLost,

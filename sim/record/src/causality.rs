@@ -1,11 +1,12 @@
 //! The result of a causality analysis: how often a run still fails if it is reseeded at each time.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::sweep::FailureRateInterval;
 use crate::{Branch, Name, Signature};
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Causality {
     /// The failure that each branch is compared with.
     pub signature: Signature,
@@ -23,7 +24,7 @@ pub struct Causality {
     pub runs_without_result: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum Conclusion {
     /// The failure rate rises between two times. The counts are from runs that had no part in
@@ -36,7 +37,7 @@ pub enum Conclusion {
 }
 
 /// The results of branches at one time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct BranchCounts {
     pub at_ms: u32,
     pub runs: u64,
@@ -45,7 +46,7 @@ pub struct BranchCounts {
 }
 
 /// An event that may have caused a failure, or that shows its cause.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RunEvent {
     /// Microseconds since the start of the run.
     pub at_us: u64,
@@ -55,7 +56,9 @@ pub struct RunEvent {
 }
 
 /// The kinds of events, most relevant first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum RunEventKind {
     Fault,

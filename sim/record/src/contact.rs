@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_fault::ContactKind;
 
@@ -10,7 +11,7 @@ use crate::{Name, RunRecord};
 
 /// The last contact of one kind between a host and a peer during the life of one of the host's
 /// processes. The containers of a pod share a network stack, so both names are those of pods.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Contact {
     pub host: Name,
     /// Microseconds since the start of the run.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::untrusted::list_names;
@@ -11,7 +12,7 @@ use crate::untrusted::list_names;
 const NAMES_MAX: usize = 8;
 
 /// A container, or a group of identical replicas, and the implementation that ran it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContainerInfo {
     /// The service or workload name, plus the container name in a multi-container pod:
     /// `shop/proxy`.
@@ -33,7 +34,7 @@ pub struct ContainerInfo {
     pub not_rebuilt: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Implementation {
     /// A built-in emulator of well-known software.
@@ -50,7 +51,7 @@ pub enum Implementation {
 
 /// The containers whose current code a verdict may not cover, because a substitute or an existing
 /// image ran.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReplacedContainers {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub emulators: BTreeSet<String>,

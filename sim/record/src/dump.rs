@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
@@ -14,7 +15,7 @@ const RUNTIME_FILES: [&str; 6] =
 const RUNTIME_FUNCTIONS: [&str; 4] = ["__", "std::", "core::", "rust_"];
 
 /// The native stacks of some processes of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StackDump {
     /// Microseconds since the start of the run.
     pub at_us: u64,
@@ -27,7 +28,7 @@ pub struct StackDump {
 }
 
 /// An event at which a run records stacks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum DumpCause {
     /// The dump has the thread that received this signal.
@@ -59,7 +60,7 @@ impl StackDump {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ProcessStacks {
     /// The pid in the container.
     pub pid: i32,
@@ -68,7 +69,7 @@ pub struct ProcessStacks {
     pub threads: Vec<ThreadStack>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ThreadStack {
     /// The tid in the container.
     pub tid: i32,
@@ -77,7 +78,7 @@ pub struct ThreadStack {
     pub frames: Vec<StackFrame>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StackFrame {
     /// `None` if the file has no symbol for the address.
     pub function: Option<String>,
@@ -88,7 +89,7 @@ pub struct StackFrame {
 }
 
 /// A runtime whose own frames or threads a native debugger does not show.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LanguageRuntime {
     Go,
@@ -97,7 +98,7 @@ pub enum LanguageRuntime {
 }
 
 /// A core file that `squall inspect` has written, and the other files that a debugger needs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct CoreFile {
     pub container: Name,
     /// The pid in the container.

@@ -1,9 +1,10 @@
 //! The headers and bodies of one request and its response.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What a client sent and received. Long text is truncated and ends with an ellipsis.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HttpExchange {
     pub method: String,
     pub url: String,
@@ -20,7 +21,7 @@ pub struct HttpExchange {
 }
 
 /// The headers and body of a request or response.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HttpContent {
     /// Names and values.
     pub headers: Vec<(String, String)>,

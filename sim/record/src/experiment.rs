@@ -1,11 +1,12 @@
 //! The result of an experiment: a phase after which the system must recover before the run continues.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::sweep::TrackedFinding;
 use crate::{RunRecord, Scope, Signature, Summary, Verdict};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Experiment {
     pub name: String,
     /// `Passed` if the system recovered and its writes were read back. Otherwise the experiment ends
@@ -25,6 +26,9 @@ pub struct Experiment {
     /// One entry for each kind of request about which something is known, ordered by name.
     #[serde(default)]
     pub request_effects: Vec<RequestEffect>,
+    /// The effect on requests as text, in a migrated record that has no `request_effects`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
     /// Observed only in the simulation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub call_effects: Vec<CallEffect>,
@@ -39,7 +43,7 @@ pub struct Experiment {
 }
 
 /// The exits of the containers of one service during an experiment.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ServiceExits {
     pub service: String,
     pub count: usize,
@@ -48,7 +52,7 @@ pub struct ServiceExits {
 }
 
 /// What the faults of an experiment did to one kind of request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RequestEffect {
     /// The method and the path: `GET /orders`.
     pub name: String,
@@ -60,7 +64,9 @@ pub struct RequestEffect {
 }
 
 /// The variants are ordered by decreasing severity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "snake_case", tag = "impact")]
 pub enum RequestImpact {
     /// At least half of those sent during the fault failed, and none succeeded before it ended.
@@ -75,7 +81,7 @@ pub enum RequestImpact {
 }
 
 /// How a service called a target of the fault while it served a client's request.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct CallEffect {
     pub caller: String,
     pub callee: String,
@@ -83,7 +89,9 @@ pub struct CallEffect {
     pub behaviour: CallBehaviour,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "snake_case", tag = "behaviour")]
 pub enum CallBehaviour {
     /// When the fault ended, the call had been open, and the request unanswered, for this many whole minutes.
@@ -93,7 +101,7 @@ pub enum CallBehaviour {
 }
 
 /// The result of a scenario's experiments, which several runs have executed.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ExperimentSet {
     pub scenario: String,
     pub seed: u64,

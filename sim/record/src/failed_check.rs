@@ -3,10 +3,13 @@
 use std::fmt;
 
 use crate::summary::{Invariant, Summary};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An expectation or invariant that failed.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 pub struct FailedCheck {
     /// Name of the invariant or expectation.
     pub what: String,

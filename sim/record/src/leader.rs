@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::AddAssign;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Name, Pods, ProcessLife, RunRecord, Terminator};
@@ -11,7 +12,7 @@ use crate::{Name, Pods, ProcessLife, RunRecord, Terminator};
 const RECOVERY_US: u64 = 5_000_000;
 
 /// A container that took a role with `last_logged` or `inferred_from`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Leader {
     pub role: Name,
     /// The container or pod, or its service if that has no other.
@@ -23,7 +24,7 @@ pub struct Leader {
 }
 
 /// What happened to the leaders and their replicas in one or more runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FailoverCounts {
     pub leader_changes: u64,
     /// The changes at which the process of the previous leader still existed.

@@ -92,6 +92,7 @@ pub mod view;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use accepted::AcceptedFailure;
@@ -139,7 +140,7 @@ pub use verified::{UncheckedRequest, Verified};
 pub use view::PhaseView;
 
 /// Everything recorded during a run.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RunRecord {
     pub summary: Summary,
     /// All requests and reported operations, in send order.

@@ -1,5 +1,6 @@
 //! Output of the simulated processes.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
@@ -36,7 +37,7 @@ const NOISE_PREFIXES: [&str; 8] = [
 ];
 
 /// One line of a process's standard output.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Line {
     /// Microseconds since the start of the run.
     pub at_us: u64,
@@ -55,7 +56,7 @@ impl Line {
 }
 
 /// The retained log lines, and a count of the dropped ones.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Log {
     /// Lines in time order. On overflow, the earliest are retained, and the last of each container.
     pub lines: Vec<Line>,

@@ -1,5 +1,6 @@
 //! An operation in a Jepsen-style history: an invocation paired with its completion.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -10,7 +11,7 @@ use crate::request::Outcome;
 ///
 /// `invoke_index` and `complete_index` are positions in the sequence of all invocations and
 /// completions of a run. They order operations that have the same timestamp.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Operation {
     /// The output stream that reported the operation: a client, a container, or one execution of a
     /// command in a container (`tests#3`).
@@ -59,7 +60,7 @@ impl Operation {
 /// An end is the index of the first invocation or completion after it, or `None` for the end of the
 /// run. The two bounds differ if the end is not known exactly, as on a real platform, or if the
 /// process may have reported the operation on behalf of another one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OperationOwner {
     /// A number that is unique within the run. `None` for a client, and if the process is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,7 +78,7 @@ impl OperationOwner {
 }
 
 /// An edge in a cycle of dependencies between operations.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Dependency {
     /// Index into the record's `requests`.
     pub from: usize,

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ContainerInfo, Implementation, Name, Replay, RequestRecord, TestReplay, pod_name};
 
 /// Run metadata that a report shows before the results.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Origin {
     /// The scenario's `description`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -34,6 +35,9 @@ pub struct Origin {
 }
 
 impl Origin {
+    /// The name of the version of Squall in a fingerprint.
+    pub const RELEASE: &str = "Squall version";
+
     /// Returns the first container of a service.
     pub fn container(&self, service: &str) -> Option<&ContainerInfo> {
         self.containers.iter().find(|it| pod_name(&it.name) == service)
@@ -53,7 +57,7 @@ impl Origin {
 }
 
 /// The Squall version that produced a run, and the date of the run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BuildInfo {
     pub squall: String,
     /// Real date and time of the run: `2026-12-24 18:00 UTC`.

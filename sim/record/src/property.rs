@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -12,7 +13,9 @@ use crate::name::Name;
 pub const TEST_PREFIX: &str = "test ";
 
 /// How a property is evaluated. The first five are the assertion types of the Antithesis SDKs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum PropertyKind {
     /// Holds at every evaluation, and is evaluated in some run.
@@ -38,7 +41,7 @@ pub enum PropertyKind {
 }
 
 /// The details of a check that is a property.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Property {
     pub kind: PropertyKind,
     /// Where the property is declared: `app.py:31`.
@@ -50,7 +53,7 @@ pub struct Property {
 }
 
 /// One evaluation of a property.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PropertyExample {
     /// Microseconds since the start of the run.
     pub at_us: u64,
@@ -65,7 +68,7 @@ pub struct PropertyExample {
 
 /// A property that this run did not satisfy or did not reach. It does not affect the run's verdict,
 /// but a sweep in which no run satisfies it is inconclusive.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnmetProperty {
     pub name: String,
     pub kind: PropertyKind,

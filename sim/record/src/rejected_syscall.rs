@@ -1,10 +1,11 @@
 //! A syscall that a guest could not make.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Name;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedSyscall {
     pub container: Name,
     /// Names the program and the syscall.
@@ -13,7 +14,7 @@ pub struct RejectedSyscall {
 }
 
 /// How a rejected syscall behaves in a real container.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RejectionKind {
     /// It works.

@@ -3,13 +3,14 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Selection;
 use crate::untrusted::is_unprintable;
 
 /// The program name and the global options of a command line.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Invocation {
     /// `squall`, or the name of a custom binary.
     pub program: String,
@@ -25,7 +26,7 @@ pub struct Invocation {
 
 /// A command line that selects a run. It omits the subcommand, because several subcommands accept
 /// the same arguments.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Replay {
     #[serde(flatten)]
     pub invocation: Invocation,
@@ -39,7 +40,7 @@ pub struct Replay {
 }
 
 /// The command that repeats a Rust test. Its `Display` output is quoted for a POSIX shell.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TestReplay {
     pub package: Option<String>,
     pub test: Option<String>,

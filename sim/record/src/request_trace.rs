@@ -1,12 +1,13 @@
 //! The path of one request or value through the system.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
 
 /// The messages, notes and faults that belong to one request. Hosts are indices into `hosts`; times
 /// are microseconds since the start of the run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RequestTrace {
     /// An explanation of the request's outcome.
     pub why: String,
@@ -22,7 +23,7 @@ pub struct RequestTrace {
     pub faults: Vec<FaultHit>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Message {
     pub from: usize,
     pub to: usize,
@@ -36,7 +37,7 @@ pub struct Message {
     pub is_repeated: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TraceNote {
     pub host: usize,
     pub at_us: u64,
@@ -44,7 +45,7 @@ pub struct TraceNote {
     pub what: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FaultHit {
     /// A description of the fault: `killed`, `loses 30% of its packets`.
     pub what: String,

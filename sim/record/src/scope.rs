@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::operation::Operation;
@@ -16,7 +17,7 @@ const NAMES_MAX: usize = 5;
 const NAME_CHARS_MAX: usize = 40;
 
 /// What the workload of a run or a sweep exercised.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Scope {
     /// `None` if the run had no workload.
@@ -37,10 +38,15 @@ pub struct Scope {
     pub verified: Option<Verified>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<UncheckedRequest>,
+    /// True if a test command stopped at a failure that a finding accepts.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_unrun_tests: bool,
 }
 
 /// Whether a workload wrote. The access of a whole workload is the maximum of its parts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
     ReadsOnly,
@@ -80,6 +86,7 @@ impl Scope {
     /// Adds the fields that combine in the same way for runs and for scenarios.
     fn accumulate(&mut self, other: &Self) {
         self.unsimulated.extend(other.unsimulated.iter().cloned());
+        self.has_unrun_tests |= other.has_unrun_tests;
         if let Some(verified) = &other.verified {
             self.verified.get_or_insert_default().extend(verified);
         }
@@ -105,6 +112,8 @@ impl Scope {
             list("no traffic:", &self.no_traffic),
             list("not simulated:", &self.unsimulated),
             list("not checked:", &self.unchecked.iter().map(|it| it.request.clone()).collect()),
+            self.has_unrun_tests
+                .then(|| "the tests after the accepted failure did not run".to_owned()),
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
         if text.is_empty() { text } else { format!(" [{text}]") }

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Branch;
@@ -12,7 +13,9 @@ use crate::text::{EditText, TextEditor, TextKind};
 ///
 /// The fields are the command-line options of every command that runs a scenario, and are saved in
 /// records and in the results of sweeps.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[cfg_attr(feature = "clap", derive(clap::Args))]
 #[serde(default)]
 pub struct Selection {
@@ -80,7 +83,7 @@ pub struct Selection {
 }
 
 /// A value of `--setup`, `--test` or `--request`. Commands, records and comparisons use only `masked`.
-#[derive(Clone, Debug, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(from = "String", into = "String")]
 pub struct MaskedOption {
     pub value: String,

@@ -2,11 +2,15 @@
 //!
 //! The faults of a run are not part of it, because different faults can expose the same bug and only
 //! shrinking determines which are needed. It states only whether a test failed during a fault.
+//!
+//! Files store the text of a signature, and the name of a check can contain the separator of its parts.
+//! Comparisons therefore use the text, and give the same result for a signature that was parsed.
 
 pub mod pattern;
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{FailedCheck, Invariant, Phase, Summary};
@@ -16,9 +20,11 @@ const STEM_CHARS_MAX: usize = 40;
 
 const DURING_FAULT: &str = " (during a fault)";
 
+const SEPARATOR: &str = ": ";
+
 /// A failed check and how it failed. Its text form is stable, because scenario files store it:
 /// `CHECK[: CLASS][: PATTERN][ (during a fault)]`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Signature {
     pub check: FailedCheck,
     /// The class of the most severe anomaly, such as `lost`, or else [`Symptom::class`].
@@ -32,7 +38,7 @@ pub struct Signature {
 }
 
 /// What distinguishes a violation from other violations of the same check.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Symptom {
     /// The exit status or crash site: `status 1`, `SIGSEGV in api at parse_header`.
@@ -91,10 +97,28 @@ impl Signature {
     /// Returns the signature whose text is `text` or matches it, or else the first that contains it.
     /// The result has the wildcards of a matching `text`.
     pub fn select(all: &[Self], text: &str) -> Option<Self> {
+        let wanted = Self::parse(text);
+        let with_wildcards = |it: &Self| {
+            let [message, _] = wanted.messages(it).filter(|_| it.preserves(&wanted))?;
+            let pattern = message.trim_prefix(SEPARATOR).to_owned();
+            (it.is_during_fault == wanted.is_during_fault).then(|| Self { pattern, ..it.clone() })
+        };
         let equal = all.iter().find(|it| it.to_string() == text).cloned();
         equal
-            .or_else(|| all.iter().find_map(|it| it.parse_matching(text)))
+            .or_else(|| all.iter().find_map(with_wildcards))
             .or_else(|| all.iter().find(|it| it.to_string().contains(text)).cloned())
+    }
+
+    /// Returns the signature with this text. All that follows the first `: ` becomes its pattern.
+    pub fn parse(text: &str) -> Self {
+        let untimed = text.trim_suffix(DURING_FAULT);
+        let parts = untimed.split_once(SEPARATOR).filter(|(_, rest)| !rest.is_empty());
+        let (what, pattern) = parts.unwrap_or((untimed, ""));
+        Self {
+            pattern: pattern.to_owned(),
+            is_during_fault: untimed != text,
+            ..FailedCheck { what: what.to_owned(), phase: None }.into()
+        }
     }
 
     /// Returns the invariant or property that has this failure.
@@ -112,44 +136,32 @@ impl Signature {
         })
     }
 
-    /// Returns true if both can be the same failure: `*` in either pattern matches any word.
+    /// Returns true if both can be the same failure. `*` in either pattern matches any word, and either may
+    /// lack the last parts of the other, as the signature of another release can.
     pub fn matches(&self, other: &Self) -> bool {
-        self.check == other.check
-            && self.class == other.class
-            && self.is_during_fault == other.is_during_fault
-            && pattern::matches(&self.pattern, &other.pattern)
+        self.is_during_fault == other.is_during_fault
+            && (self.preserves(other) || self.is_start_of(other) || other.is_start_of(self))
     }
 
-    /// Returns true if shrinking may replace the failure `goal` with this one. Removing a fault that
-    /// only overlapped a failed test changes its timing.
+    /// Returns true if shrinking may replace the failure `goal` with this one: they match, and have the same
+    /// parts. Removing a fault that only overlapped a failed test changes its timing.
     pub fn preserves(&self, goal: &Self) -> bool {
-        self.matches(goal) || self.matches(&goal.without_timing())
+        (goal.is_during_fault || !self.is_during_fault)
+            && self.messages(goal).is_some_and(|[own, goal]| pattern::matches(&own, &goal))
     }
 
-    /// Returns true if `text` is the text of a signature that matches this one.
-    pub fn matches_text(&self, text: &str) -> bool {
-        self.parse_matching(text).is_some()
+    /// Returns true if a file that lists this signature tolerates `failure`: it is only the name of the check, or
+    /// has the same parts and is at least as general. `got None` does not cover `got *`.
+    pub fn covers(&self, failure: &Self) -> bool {
+        let is_general = |[own, other]: [String; 2]| pattern::covers(&own, &other);
+        self.to_string() == failure.check.to_string()
+            || (self.is_during_fault == failure.is_during_fault
+                && self.messages(failure).is_some_and(is_general))
     }
 
-    /// Returns true if `name` is the name of this signature's check, or a matching text that is at least
-    /// as general: `got None` does not name `got *`.
-    pub fn is_named(&self, name: &str) -> bool {
-        name == self.check.to_string()
-            || self
-                .parse_matching(name)
-                .is_some_and(|it| pattern::covers(&it.pattern, &self.pattern))
-    }
-
-    /// Returns true if `name` is the name of `check`, or can be the text of one of its signatures.
-    pub fn is_name_of_check(name: &str, check: &str) -> bool {
-        let rest = name.strip_prefix(check);
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(": ") || rest == DURING_FAULT)
-    }
-
-    /// Returns the signature that the failure has if it does not occur during a fault.
-    #[must_use]
-    pub(crate) fn without_timing(&self) -> Self {
-        Self { is_during_fault: false, ..self.clone() }
+    /// Returns true if this can be a signature of the check with this name.
+    pub fn is_of(&self, check: &str) -> bool {
+        after_parts(&self.untimed(), check).is_some()
     }
 
     /// Returns a stable name that is valid as a file name: the check's name without its qualifiers,
@@ -165,14 +177,58 @@ impl Signature {
         format!("{}-{hash:08x}", stem.trim_end_matches('-')).trim_start_matches('-').to_owned()
     }
 
-    /// Returns the signature with this text, if it matches this one.
-    fn parse_matching(&self, text: &str) -> Option<Self> {
-        let head = Self { pattern: String::new(), ..self.without_timing() }.to_string();
-        let rest = text.strip_prefix(head.as_str())?;
-        let rest = if self.is_during_fault { rest.strip_suffix(DURING_FAULT)? } else { rest };
-        let pattern = if rest.is_empty() { rest } else { rest.strip_prefix(": ")? };
-        let is_match = pattern::matches(pattern, &self.pattern);
-        is_match.then(|| Self { pattern: pattern.to_owned(), ..self.clone() })
+    /// Returns the text without the timing.
+    fn untimed(&self) -> String {
+        Self { is_during_fault: false, ..self.clone() }.to_string()
+    }
+
+    /// Returns the rest of both texts, if they have the same check and class.
+    fn messages(&self, other: &Self) -> Option<[String; 2]> {
+        let heads = [self, other].map(|it| Self { pattern: String::new(), ..it.clone() }.untimed());
+        // That of a parsed signature may be incomplete.
+        let head = heads.iter().max_by_key(|it| it.len())?;
+        let message = |it: &Self| after_parts(&it.untimed(), head).map(str::to_owned);
+        Some([message(self)?, message(other)?])
+    }
+
+    /// Returns true if `other` is a signature of the same check that only adds parts.
+    fn is_start_of(&self, other: &Self) -> bool {
+        self.is_of(&other.check.to_string()) && other.is_of(&self.untimed())
+    }
+}
+
+/// Returns the rest of `text`, if `start` is its first parts.
+fn after_parts<'a>(text: &'a str, start: &str) -> Option<&'a str> {
+    text.strip_prefix(start).filter(|rest| rest.is_empty() || rest.starts_with(SEPARATOR))
+}
+
+/// Serializes a signature as its text, for `#[serde(with)]`.
+pub mod as_text {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::Signature;
+
+    pub fn serialize<S: Serializer>(signature: &Signature, out: S) -> Result<S::Ok, S::Error> {
+        out.serialize_str(&signature.to_string())
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<Signature, D::Error> {
+        String::deserialize(input).map(|text| Signature::parse(&text))
+    }
+}
+
+/// Like [`as_text`], for a list.
+pub mod as_texts {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::Signature;
+
+    pub fn serialize<S: Serializer>(all: &[Signature], out: S) -> Result<S::Ok, S::Error> {
+        out.collect_seq(all.iter().map(Signature::to_string))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<Signature>, D::Error> {
+        Ok(Vec::<String>::deserialize(input)?.iter().map(|text| Signature::parse(text)).collect())
     }
 }
 
@@ -186,52 +242,11 @@ impl fmt::Display for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.check)?;
         for part in [&self.class, &self.pattern].into_iter().filter(|part| !part.is_empty()) {
-            write!(f, ": {part}")?;
+            write!(f, "{SEPARATOR}{part}")?;
         }
         f.write_str(if self.is_during_fault { DURING_FAULT } else { "" })
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Anomaly, AnomalyKind};
-
-    fn failed(name: &str, symptom: Symptom) -> Invariant {
-        let name = name.to_owned();
-        let symptom = Some(symptom);
-        Invariant { name, passed: Some(false), symptom, ..Invariant::default() }
-    }
-
-    #[test]
-    fn signatures_are_distinct_ranked_and_have_stable_names() {
-        let message = |text: &str| Symptom { message: text.to_owned(), ..Symptom::default() };
-        let lost =
-            Anomaly { kind: AnomalyKind::Lost, class: "lost".to_owned(), count: 2, writes: vec![] };
-        let invariants = vec![
-            failed("test a::test_login", Symptom { is_during_fault: true, ..message("got 500") }),
-            failed("test a::test_refund", message("order 17 refunded twice")),
-            failed("test a::test_refund", message("order 4 refunded twice")),
-            Invariant { anomalies: vec![lost], ..failed("set", Symptom::default()) },
-            failed("pytest exits with 0", Symptom { has_failed_tests: true, ..message("2") }),
-        ];
-        let all = Signature::all(&Summary { invariants, ..Summary::default() });
-        let texts = [
-            "set: lost",
-            "test a::test_refund: order * refunded twice",
-            "test a::test_login: got * (during a fault)",
-        ];
-        assert_eq!(Vec::from_iter(all.iter().map(Signature::to_string)), texts);
-        assert_eq!(all[1].short_name(), "test_refund-20d8b9fa");
-        assert!(all[0].is_named("set") && all[0].is_named("set: lost"));
-        assert!(!all[0].is_named("set: duplicated"));
-        assert!(
-            all[1].is_named("test a::test_refund: order * * twice") && all[2].is_named(texts[2])
-        );
-        assert!(!all[2].is_named("test a::test_login: got *"));
-        let outside = all[2].without_timing();
-        assert!(outside.preserves(&all[2]) && !all[2].preserves(&outside));
-        let specific = "test a::test_refund: order None refunded twice";
-        assert!(all[1].matches_text(specific) && !all[1].is_named(specific));
-    }
-}
+mod tests;

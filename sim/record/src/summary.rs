@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::accepted::AcceptedFailure;
@@ -18,7 +19,7 @@ use crate::signature::Symptom;
 /// Name of the check that fails if the system does not start. It can appear in `expected.failures`.
 pub const THE_SYSTEM_STARTS: &str = "the-system-starts";
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Summary {
     pub scenario: String,
     #[serde(default, skip_serializing_if = "is_simulation")]
@@ -51,6 +52,9 @@ pub struct Summary {
     /// The failed checks that saved findings accept. The other fields omit their results.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<AcceptedFailure>,
+    /// The failed checks that saved findings would accept if they were smaller. `reason` states both sizes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exceeded: Vec<AcceptedFailure>,
     /// Properties that this run did not satisfy or did not reach. They do not affect its verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmet: Vec<UnmetProperty>,
@@ -83,7 +87,7 @@ pub struct Summary {
     pub nondeterminism: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 #[serde(rename_all = "lowercase")]
 pub enum PlatformKind {
@@ -112,7 +116,7 @@ impl fmt::Display for PlatformKind {
 }
 
 /// The fastest start of a service in a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Startup {
     /// The time that the simulation charged for loading the program. 0 on a real platform.
     pub assumed_ms: u64,
@@ -122,7 +126,7 @@ pub struct Startup {
 
 /// A setting that is accepted and has no effect in the simulation, which can hide a failure.
 /// Settings that are known to be harmless are not recorded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IgnoredSetting {
     /// Path of the file, as the user would open it.
     pub file: String,
@@ -139,7 +143,7 @@ impl IgnoredSetting {
 }
 
 /// The overall result of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     /// Every check passed.
@@ -162,7 +166,7 @@ impl Verdict {
 }
 
 /// Request statistics and check results of one phase.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Phase {
     pub name: String,
     /// Start of the phase, in virtual milliseconds since the start of the run.
@@ -206,7 +210,7 @@ pub struct Phase {
 
 /// Requests that count in the phase of a step that occurred while they were in flight, instead of
 /// the phase in which they were sent. The values are indices into the record's `requests`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MovedRequests {
     /// Sent in an earlier phase and counted in this one.
     pub from_earlier: BTreeSet<usize>,
@@ -229,7 +233,7 @@ impl MovedRequests {
 }
 
 /// A fault that matched nothing, so the run did not test whether the system tolerates it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IneffectiveFault {
     /// The host or the fault: `redis`, `partition: api and redis`.
     pub what: String,
@@ -252,7 +256,7 @@ impl fmt::Display for IneffectiveFault {
 }
 
 /// Latency percentiles in milliseconds, by the nearest-rank method.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Latency {
     pub p50: f64,
     pub p90: f64,
@@ -261,7 +265,7 @@ pub struct Latency {
 }
 
 /// The result of one expectation of a phase.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Expectation {
     /// The measured quantity: `success`, `share of backend1`.
     pub what: String,
@@ -272,7 +276,7 @@ pub struct Expectation {
 }
 
 /// The result of an invariant or a property.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Invariant {
     pub name: String,
     /// Whether the invariant held, or `None` if inconclusive.

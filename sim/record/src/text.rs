@@ -107,6 +107,7 @@ impl EditText for Summary {
             experiments,
             invariants,
             accepted,
+            exceeded,
             unmet,
             ignored,
             scope,
@@ -131,7 +132,7 @@ impl EditText for Summary {
         verbose_notes.edit_text(editor);
         phases.edit_text(editor);
         experiments.edit_text(editor);
-        for failure in accepted {
+        for failure in accepted.iter_mut().chain(exceeded) {
             edit(
                 editor,
                 Message,
@@ -180,7 +181,7 @@ impl EditText for crate::UncheckedRequest {
 impl EditText for crate::Experiment {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit(editor, Identifier, [&mut self.name]);
-        edit(editor, Message, &mut self.reason);
+        edit(editor, Message, self.reason.iter_mut().chain(&mut self.description));
         edit(editor, Message, self.request_effects.iter_mut().map(|it| &mut it.name));
     }
 }
@@ -329,6 +330,9 @@ impl EditText for crate::ValueTrace {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         let evidence = self.evidence.iter_mut().map(|(_, text)| text);
         edit(editor, Message, evidence.chain(&mut self.notes).chain(&mut self.help));
+        if let crate::ValueCause::Described { text } = &mut self.cause {
+            text.edit_text(editor);
+        }
         self.trace.edit_text(editor);
     }
 }

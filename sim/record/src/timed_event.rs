@@ -1,12 +1,13 @@
 //! An event with its timestamp and targets.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Fault;
 use crate::event::{Cause, Event};
 use crate::name::Name;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TimedEvent {
     /// Microseconds since the start of the run.
     pub at_us: u64,

@@ -3,12 +3,13 @@
 use std::fmt;
 use std::ops::Range;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{AnomalyKind, Name, RequestTrace};
 
 /// The path of one value of an anomaly. Times are microseconds since the start of the run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ValueTrace {
     pub kind: AnomalyKind,
     /// The request that wrote the value, as an index into the record's `requests`.
@@ -32,7 +33,9 @@ pub struct ValueTrace {
 
 /// The recorded event that a trace ends with. Names are those of services. `Display` states the event, and
 /// does not name a faulty service: a correct datastore can be the last to have a value.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub enum ValueCause {
     /// The service sent another value on in a request, and not this one.
@@ -59,6 +62,8 @@ pub enum ValueCause {
     LastSent { from: Name, to: Name },
     /// None of the above was observed for a lost value.
     LastSeen { service: Name },
+    /// The statement of a migrated record, which has it only as text.
+    Described { text: String },
     /// [`ValueTrace::notes`] has the reason.
     #[default]
     Untraceable,
@@ -107,6 +112,7 @@ impl fmt::Display for ValueCause {
                 write!(f, "an unfinished item was last sent from {from} to {to}")
             }
             LastSeen { service } => write!(f, "a missing write was last seen in {service}"),
+            Described { text } => f.write_str(text),
             Untraceable => f.write_str("the values cannot be traced"),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::untrusted::{list_names, one_line};
@@ -13,7 +14,7 @@ const NAMES_MAX: usize = 3;
 const NAME_CHARS_MAX: usize = 60;
 
 /// What one or more runs that passed have verified.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Verified {
     /// For each kind of write, such as `POST /orders`, the number of items that the final reads returned.
@@ -34,7 +35,7 @@ pub struct Verified {
 }
 
 /// A request of the user's examples or of an OpenAPI document that is not sent, or whose effect is not checked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UncheckedRequest {
     /// The method and the path: `DELETE /orders/1`.
     pub request: String,

@@ -57,7 +57,14 @@ impl<'a> Coverage<'a> {
             let requests = list_names(requests.into_iter(), names_max);
             (NOT_CHECKED, format!("{requests}: {}", one_line(reason, TEXT_CHARS_MAX)))
         });
-        self.verified().map(|it| ("verified", it)).into_iter().chain(unchecked).collect()
+        let unrun = "the tests after the accepted failure, because it has ended their command";
+        let unrun = self.scope.has_unrun_tests.then(|| (NOT_CHECKED, unrun.to_owned()));
+        self.verified()
+            .map(|it| ("verified", it))
+            .into_iter()
+            .chain(unrun)
+            .chain(unchecked)
+            .collect()
     }
 }
 

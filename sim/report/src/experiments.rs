@@ -41,7 +41,9 @@ pub(crate) fn detail(experiment: &Experiment) -> String {
         Some(reason) => Vec::from_iter([reason].into_iter().chain(exits(experiment))).join("; "),
         None => {
             let calls = experiment.call_effects.iter().map(describe_call);
+            let described = experiment.description.iter().map(|it| one_line(it, REASON_CHARS_MAX));
             let all = exits(experiment).chain(calls).chain(describe_requests(experiment));
+            let all = all.chain(described);
             Vec::from_iter(all).join("; ")
         }
     }

@@ -30,7 +30,7 @@ pub fn changes_before(record: &RunRecord, request: usize) -> Vec<String> {
 }
 
 /// A failed check, its evidence, and what changed before it.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 pub struct FailureExplanation<'a> {
     #[serde(skip)]
     record: &'a RunRecord,

@@ -81,7 +81,7 @@ impl SweepReport<'_> {
                 }
             }
         }
-        format!("{}\n", json!({ "summary": value }))
+        format!("{}\n", json!(squall_record::Versioned::new(json!({ "summary": value }))))
     }
 
     pub(crate) fn example_command(self, property: &PropertyTally, example: &ExampleSeed) -> String {

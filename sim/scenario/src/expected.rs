@@ -26,8 +26,12 @@ impl Scenario {
         let declared: BTreeSet<&str> =
             self.expected_failures.iter().map(|one| one.value.as_str()).collect();
         let is_unspecified = declared.is_empty() || verdict != Verdict::Failed;
-        let is_exact = declared.iter().all(|name| failures.iter().any(|one| one.is_named(name)))
-            && failures.iter().all(|one| declared.iter().any(|name| one.is_named(name)));
+        let is_exact = declared
+            .iter()
+            .all(|name| failures.iter().any(|one| Signature::parse(name).covers(one)))
+            && failures
+                .iter()
+                .all(|one| declared.iter().any(|name| Signature::parse(name).covers(one)));
         if is_unspecified || is_exact {
             return None;
         }

@@ -86,7 +86,7 @@ pub use allow_failure::KnownFailure;
 pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
 pub use expect::{ExpectedQuantity, LatencyPercentile, PhaseExpectation, RequestRun, ServingLayer};
 pub use explore::ExploreBudget;
-pub use finding::SavedFinding;
+pub use finding::{FailureSize, SavedFinding};
 pub use generate::{GeneratedVariable, RequestVariables, VariableValues};
 pub use length::PhaseLength;
 pub use link::LinkBaseline;
@@ -418,6 +418,11 @@ impl Scenario {
         invariants: &InvariantRegistry,
     ) -> Result<Self, Diagnostics> {
         let mut root = parse(&file, text)?;
+        squall_stored::migrate_finding(&mut root, text).map_err(|error| {
+            let origin = Origin::new(file.clone(), root.get("finding").map_or(0, |it| it.line));
+            Diagnostic::at(origin, format!("cannot read the finding: {error}"))
+                .help(error.help().unwrap_or_default())
+        })?;
         let mut problems = FileProblems::new(file.clone());
         variant::apply(&mut root, variant, &mut problems);
         if let YamlValue::Map(entries) = &root.value

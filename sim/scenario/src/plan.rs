@@ -68,6 +68,8 @@ pub struct ProgramRegistry {
     pub view: Option<ProjectView>,
     /// The name of the Compose project in a run that is replayed, whose directory may have been renamed.
     pub project_name: Option<String>,
+    /// The commit of each Git revision in a run that is replayed, because a branch may have moved.
+    pub commits: BTreeMap<String, String>,
     /// Returns a loader for guests that mount only what the given source may read.
     pub confined_guest_loader: Option<fn(FileSource) -> ProgramLoader>,
 }
@@ -124,6 +126,7 @@ impl ProgramRegistry {
             permissions: ProjectPermissions::default(),
             view: None,
             project_name: None,
+            commits: BTreeMap::new(),
             confined_guest_loader: None,
             images: None,
             invariants: InvariantRegistry::default(),
@@ -227,6 +230,8 @@ pub struct ScenarioPlan {
     pub branch: Option<PlannedBranch>,
     /// Used only by real platforms.
     pub image_replacements: Vec<ImageReplacement>,
+    /// The commit of each Git revision that the scenario names.
+    pub commits: BTreeMap<String, String>,
 }
 
 /// Makes a container run a program of a Rust test instead of its own image.
@@ -319,8 +324,13 @@ impl ScenarioPlan {
             warnings = scenario.prepare_workloads(directory, source);
         }
 
-        let versions =
-            versions::SystemVersions::resolve(&mut scenario, directory, source, &mut problems);
+        let versions = versions::SystemVersions::resolve(
+            &mut scenario,
+            directory,
+            source,
+            &programs.commits,
+            &mut problems,
+        );
         let has_versions = problems.is_empty();
         let source = &source.clone().allowing(&versions.checkouts);
         let manifest = match manifest {
@@ -381,6 +391,7 @@ impl ScenarioPlan {
             secrets: Arc::new(secrets),
             branch: None,
             image_replacements: Vec::new(),
+            commits: versions.commits,
         })
     }
 

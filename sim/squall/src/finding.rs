@@ -6,8 +6,6 @@ use squall_record::{Invocation, RunRecord, Selection};
 use squall_scenario::Scenario;
 use squall_scenario::file::relocate::rebase_path;
 use squall_scenario::file::write::write;
-use squall_sweep::SweepScenario;
-use squall_sweep::finding::save_run;
 use squall_testbed::{Frontend, PlannedRun, Testbed};
 
 use crate::run::TestOutput;
@@ -50,10 +48,10 @@ impl Test {
         Scenario::read(scenario.file.clone(), &write(&scenario, "")).ok()?;
         run.plan = run.plan.with_reduced_scenario(scenario);
 
-        let source =
-            SweepScenario::new(&file, &Selection::from_variant(self.variant.as_deref()), testbed);
+        let selection = Selection::from_variant(self.variant.as_deref());
         let command = record.origin.test.clone().unwrap_or_default().to_string();
-        let saved = save_run(&source, (&run, record), None, (output::file_stem(), &command));
+        let source = testbed.source(&file, &selection);
+        let saved = source.save_run((&run.plan, record), None, (output::file_stem(), &command));
         let saved = saved
             .map_err(|why| TestOutput.print(&format!("note: no finding is saved: {why}")))
             .ok()?;

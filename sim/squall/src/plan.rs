@@ -151,7 +151,7 @@ impl Test {
             Project::from_plan(plan, &Selection::default(), programs, Arc::new(TestOutput))?;
         if let Some(file) = self.source() {
             project =
-                project.with_findings(&file, &Selection::from_variant(self.variant.as_deref()));
+                project.with_findings(&file, &Selection::from_variant(self.variant.as_deref()))?;
         }
         if project.needs_discovery() {
             if has_additions {

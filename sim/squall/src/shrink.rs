@@ -86,7 +86,11 @@ impl Test {
         let faults = Vec::from_iter(faults.into_iter().map(|fault| self.locate(fault)));
         let testbed = self.testbed(programs, &faults, false).ok()?;
         match self.run_in_parallel(&testbed, &faults, seeds.map(Job::from)) {
-            Err(Failure::Seed(failed)) if signatures(&failed).contains(signature) => Some(failed),
+            Err(Failure::Seed(failed))
+                if signatures(&failed).iter().any(|it| it.preserves(signature)) =>
+            {
+                Some(failed)
+            }
             _ => None,
         }
     }

@@ -99,7 +99,8 @@ pub fn run(
         _ => Verdict::Inconclusive,
     };
     for row in saved.iter_mut().filter(|row| row.status == FindingStatus::Known) {
-        let mut accepted = series.iter().flat_map(|record| &record.summary.accepted);
+        let mut accepted =
+            series.iter().flat_map(|it| it.summary.accepted.iter().chain(&it.summary.exceeded));
         let has_occurred = accepted.any(|it| Some(&it.file) == row.file.as_ref());
         row.now = FailureCounts { failed: has_occurred.into(), runs: 1 };
     }

@@ -1,4 +1,4 @@
-//! Saves findings, and decides whether a saved finding is fixed.
+//! Decides whether a saved finding is fixed.
 //!
 //! A shrunk scenario cannot show a fix: its times, durations and preemptions are minimal for one seed
 //! and one version of the system, and its clients and checks are copies. A trial is therefore a
@@ -6,28 +6,21 @@
 //! seeds, and the failure rate is measured with trials too.
 
 mod faults;
-mod file;
-mod gaps;
 mod trial;
 mod trials;
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
+use squall_finding::FindingFile;
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepSummary, TrackedFinding,
 };
 use squall_record::{FailedCheck, Selection, Signature};
-use squall_scenario::Scenario;
 use squall_scenario::file::SavedFinding;
-use squall_scenario::file::write::write;
 use squall_testbed::OpenError;
-use squall_testbed::finding::{FindingFile, system_options};
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::SweepScenario;
 use faults::SavedFaults;
-pub use file::{Destination, SavedRun, save, save_run};
 pub use trial::{TrialRun, TrialTally};
 
 /// The number of seeds that are searched for the saved faults.
@@ -42,34 +35,6 @@ pub struct Finding {
     source: SweepScenario,
     /// `source` with shifted steps, if it has any to shift.
     shifted: Option<SweepScenario>,
-}
-
-/// Returns the `finding` key, without counts, for a failure of `source` that `scenario` reproduces.
-pub fn describe(source: &SweepScenario, scenario: &Scenario, signature: String) -> SavedFinding {
-    SavedFinding {
-        source: source.file.rsplit('/').next().unwrap_or_default().to_owned(),
-        variant: source.selection.variant.clone(),
-        options: system_options(Path::new(&source.file), &source.selection),
-        signature,
-        failed: None,
-        passed: None,
-        digest: digest(source, scenario),
-        other_failures: Vec::new(),
-        gaps: Vec::new(),
-        accepted: None,
-    }
-}
-
-/// Returns the experiments of a finding, unless it has none or `source` lacks one.
-pub(crate) fn experiments(file: &FindingFile, source: &SweepScenario) -> Option<Vec<String>> {
-    let names = file.scenario.experiments();
-    let exist = source.testbed.base().scenario.check_experiments(&names).is_ok();
-    (exist && !names.is_empty()).then_some(names)
-}
-
-/// Returns true if a finding was saved with other options, clients, phases or checks than `source` has.
-pub(crate) fn is_stale(file: &FindingFile, source: &SweepScenario) -> bool {
-    file.saved.digest != digest(source, &file.scenario)
 }
 
 /// Returns the row of a saved finding in the result of a command, without counts.
@@ -100,9 +65,11 @@ impl Finding {
         default: &SweepScenario,
         sources: &[SweepScenario],
     ) -> Result<Self, OpenError> {
-        let measured = sources.iter().find(|it| !is_stale(&file, it));
+        let measured = sources.iter().find(|it| it.source().change(&file).is_none());
         let source = measured.unwrap_or(default);
-        let names = experiments(&file, source).filter(|_| source.selection.experiments.is_empty());
+        let names = file
+            .experiments(source.testbed.base())
+            .filter(|_| source.selection.experiments.is_empty());
         let source = names.map_or_else(|| source.clone(), |names| source.with_experiments(names));
 
         let shifted = source.testbed.with_shifted_steps()?.map(|testbed| SweepScenario {
@@ -133,14 +100,13 @@ impl Finding {
         let saved = SavedFinding {
             failed: Some(trials.failed),
             passed: Some(trials.passed),
-            digest: digest(&self.source, &self.file.scenario),
-            other_failures: others.iter().map(Signature::to_string).collect(),
+            other_failures: others.into_iter().collect(),
             gaps: trials.gaps.iter().cloned().collect(),
             ..self.file.saved.clone()
         };
-        file::update(&self.file, &saved)?;
-        self.file.saved = saved;
-        Ok(())
+        let source = self.source.source();
+        let saved = source.with_conditions(saved, &self.file.scenario);
+        source.update(&mut self.file, saved)
     }
 
     /// Returns the seeds that generate faults like the saved ones, except the saved seed.
@@ -153,7 +119,7 @@ impl Finding {
 
     /// Returns the number of passing trials that show it to be fixed, if a valid rate is known.
     pub fn runs_to_verify(&self) -> Option<u64> {
-        self.before().runs_to_verify().filter(|_| !self.is_stale())
+        self.before().runs_to_verify().filter(|_| self.change().is_none())
     }
 
     /// Returns true if a failure of a sweep can be this finding. Only shrinking would show which of its
@@ -173,7 +139,7 @@ impl Finding {
     ) -> Option<Signature> {
         let known = &self.file.saved.other_failures;
         let mut others = self.other_failures(trials, &summary.failures).into_iter();
-        others.find(|other| !known.iter().any(|saved| other.matches_text(saved)))
+        others.find(|other| !known.iter().any(|saved| other.matches(saved)))
     }
 
     /// Returns the status after the trials and the sweep, in which it has occurred as `failure`.
@@ -203,12 +169,10 @@ impl Finding {
             return Some(format!("the check now fails as `{other}`"));
         }
         let reason = match self.runs_to_verify() {
-            _ if self.is_stale() => {
-                "the scenario or the options have changed since its failure rate was measured"
-            }
+            _ if let Some(change) = self.change() => return Some(change),
             None => "its failure rate is unknown; before the fix, use `--shrink` with more seeds",
             Some(_) if trials.passed == 0 && trials.runs > 0 => {
-                trials.gaps.iter().find(|it| !self.file.saved.gaps.contains(it)).map_or(
+                trials.gaps.iter().find(|it| !self.file.saved.allows_gap(it)).map_or(
                     "no run passed the check while the saved faults had an effect",
                     String::as_str,
                 )
@@ -234,9 +198,9 @@ impl Finding {
             .unwrap_or(&self.source)
     }
 
-    /// Returns true if the failure rate was measured with another scenario or other options.
-    fn is_stale(&self) -> bool {
-        is_stale(&self.file, &self.source)
+    /// Returns how the scenario or the options differ from those with which the failure rate was measured.
+    fn change(&self) -> Option<String> {
+        self.source.source().change(&self.file)
     }
 
     /// Returns the other signatures of the finding's check.
@@ -253,11 +217,11 @@ impl Finding {
     }
 
     fn has_signature(&self, signature: &Signature) -> bool {
-        signature.matches_text(&self.file.saved.signature)
+        signature.matches(&self.file.id.signature)
     }
 
     fn has_check(&self, check: &FailedCheck) -> bool {
-        Signature::is_name_of_check(&self.file.saved.signature, &check.to_string())
+        self.file.id.signature.is_of(&check.to_string())
     }
 
     fn before(&self) -> FailureCounts {
@@ -267,46 +231,4 @@ impl Finding {
 
 fn counts(failed: u32, passed: u32) -> FailureCounts {
     FailureCounts { failed: failed.into(), runs: u64::from(failed) + u64::from(passed) }
-}
-
-/// Hashes how the system is tested in the experiments of the finding `file`. Omits the configuration of
-/// the system, which a fix may change. Of the results of discovery, it covers only which requests of
-/// `file` are missing.
-fn digest(source: &SweepScenario, file: &Scenario) -> String {
-    let Selection { explore, setup, test, requests, call_fault, implementations, .. } =
-        &source.selection;
-    let mut scenario = Scenario::clone(&source.testbed.base().scenario);
-    if !file.experiments().is_empty() {
-        scenario.select_experiments(&file.experiments());
-    }
-    // A hash would confirm a guessed password.
-    source.testbed.base().conceal_commands(&mut scenario);
-    scenario.name.clear();
-    (scenario.description, scenario.seed, scenario.allow_failure) = (None, None, None);
-
-    let system = &mut scenario.system;
-    system.over = None;
-    system.environment.clear();
-    system.images.clear();
-    system.scale.clear();
-    system.implementations.values_mut().for_each(|program| program.settings = None);
-
-    let mut text = if scenario.is_generated() {
-        let [setup, requests] =
-            [setup, requests].map(|all| Vec::from_iter(all.iter().map(|it| &it.masked)));
-        let test = test.as_ref().map(|it| &it.masked);
-        format!("{explore} {setup:?} {test:?} {requests:?} {implementations:?}")
-    } else {
-        format!("{explore} {}", write(&scenario, ""))
-    };
-    text.extend(call_fault.as_ref().map(ToString::to_string));
-    if scenario.is_generated() {
-        text.extend(request_names(file).difference(&request_names(&scenario)).cloned());
-    }
-    format!("{:016x}", xxh3_64(text.as_bytes()))
-}
-
-fn request_names(scenario: &Scenario) -> BTreeSet<String> {
-    let requests = scenario.clients.iter().flat_map(|it| it.requests());
-    requests.map(|it| it.url.value.origin() + &it.name()).collect()
 }

@@ -13,7 +13,7 @@
 //! | [`experiments`] | runs the experiments of one scenario, and reproduces their failures |
 //! | [`shrink`] | executes the runs of a shrinking search |
 //! | `trace` | repeats a failed run to trace it |
-//! | [`finding`] | saves a finding, and decides whether it is fixed |
+//! | [`finding`] | decides whether a saved finding is fixed |
 //!
 //! The result of a search does not depend on the number of jobs, unless a deadline ends it.
 //!

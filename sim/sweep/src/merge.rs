@@ -1,17 +1,16 @@
 //! Combines the outputs of a sweep's shards.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::error::Error;
 
-use serde_json::Value;
 use squall_record::Selection;
 use squall_record::sweep::{
-    FailureCounts, FindingStatus, SweepEnding, SweepOutcome, SweepSummary, SweepTally,
-    SweepVerdict, TrackedFinding,
+    FailureCounts, FindingStatus, SweepEnding, SweepSummary, SweepTally, SweepVerdict,
+    TrackedFinding,
 };
+use squall_stored::SweepLine;
 use squall_testbed::fingerprint;
 
-use crate::{SeedRange, SweepShard};
+use crate::{GridError, SeedRange, SweepShard};
 
 /// The runs and summaries of the shards that have been read so far.
 #[derive(Debug, Default)]
@@ -33,31 +32,29 @@ pub struct ShardMerger {
 }
 
 impl ShardMerger {
-    /// Adds one line of JSON, which is a run's outcome or a shard's summary.
+    /// Adds a run's outcome or a shard's summary.
     ///
     /// # Errors
     ///
-    /// Fails if the line is neither.
-    pub fn add_line(&mut self, line: &str) -> Result<(), Box<dyn Error>> {
-        let mut value: Value = serde_json::from_str(line)?;
-        if let Some(summary) = value.get_mut("summary") {
-            let summary: SweepSummary = serde_json::from_value(summary.take())?;
-            let shard = SweepShard::parse(&summary.shard, None)?;
-            self.summarized_runs.append(&mut self.pending_runs);
-            self.current_file.summaries.push((shard, summary.clone()));
-            self.summaries.push((shard, summary));
-            self.summaries.sort_by_cached_key(|(shard, it)| (sweep_name(it), *shard, it.ended));
-        } else {
-            let outcome: SweepOutcome = serde_json::from_value(value)?;
-            self.tally.merge(&outcome);
-            let runs =
-                self.current_file.runs.entry((outcome.label(), outcome.verdict)).or_default();
-            runs.insert((outcome.seed, outcome.selection.clone()));
-            self.pending_runs.insert((outcome.label(), outcome.seed));
-            self.selections
-                .entry(outcome.label())
-                .or_default()
-                .insert(outcome.selection.for_sweep());
+    /// Fails if a summary names an invalid shard.
+    pub fn add_line(&mut self, line: SweepLine) -> Result<(), GridError> {
+        match line {
+            SweepLine::Summary(summary) => {
+                let shard = SweepShard::parse(&summary.shard, None)?;
+                self.summarized_runs.append(&mut self.pending_runs);
+                self.current_file.summaries.push((shard, (*summary).clone()));
+                self.summaries.push((shard, *summary));
+                self.summaries.sort_by_cached_key(|(shard, it)| (sweep_name(it), *shard, it.ended));
+            }
+            SweepLine::Run(outcome) => {
+                self.tally.merge(&outcome);
+                let runs =
+                    self.current_file.runs.entry((outcome.label(), outcome.verdict)).or_default();
+                runs.insert((outcome.seed, outcome.selection.clone()));
+                self.pending_runs.insert((outcome.label(), outcome.seed));
+                let selections = self.selections.entry(outcome.label()).or_default();
+                selections.insert(outcome.selection.for_sweep());
+            }
         }
         Ok(())
     }

@@ -154,6 +154,13 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
     let mut all = Vec::from_iter(invariants.chain(expectations));
     // A command whose failed tests are listed has no signature.
     all.retain(|one| one.signature.is_some() || summary.verdict != Verdict::Failed);
+    for one in &mut all {
+        let is_own =
+            |check: &FailedCheck| one.signature.as_ref().is_some_and(|it| it.check == *check);
+        if let Some(exceeded) = summary.exceeded.iter().find(|it| is_own(&it.check)) {
+            one.text = format!("{}; {}", exceeded.reason, one.text);
+        }
+    }
     let order = Signature::all(summary);
     all.sort_by_key(|one| order.iter().position(|it| one.signature.as_ref() == Some(it)));
     all

@@ -33,6 +33,11 @@ impl SweepScenario {
         Self { file, selection, testbed, fingerprint: Fingerprint::new() }
     }
 
+    /// Returns this scenario as the source of findings.
+    pub fn source(&self) -> squall_finding::Source<'_> {
+        self.testbed.source(Path::new(&self.file), &self.selection)
+    }
+
     /// See [`label`].
     pub fn label(&self) -> String {
         label(&self.file, self.selection.variant.as_deref())

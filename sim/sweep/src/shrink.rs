@@ -12,6 +12,7 @@ use squall_explore::FailedCheck;
 use squall_explore::shrink::{
     CheckFailure, RunId, RunRequest, ShrinkStatistics, Shrinker, ShrunkScenario,
 };
+use squall_finding::measure_size;
 use squall_record::{ActivityExcerpt, RunRecord, Verdict, micros};
 use squall_runner::RunError;
 use squall_scenario::Scenario;
@@ -86,6 +87,8 @@ pub fn search(
 pub struct RunResult {
     pub verdict: Verdict,
     pub failures: Vec<CheckFailure>,
+    /// The [size](squall_finding::measure_size) of each failed check that has one.
+    pub sizes: Vec<(FailedCheck, Duration)>,
     /// What the targets of the faults were doing.
     pub activity: Vec<ActivityExcerpt>,
     /// The holder of each role that a step targets: `leader was n2 at 1.5s`.
@@ -105,6 +108,9 @@ impl RunResult {
         match run.simulate() {
             Ok(record) => Self {
                 failures: CheckFailure::from_record(&record),
+                sizes: (FailedCheck::from_summary(&record.summary).into_iter())
+                    .filter_map(|check| Some((check.clone(), measure_size(&record, &check).0?)))
+                    .collect(),
                 activity: record.activity_excerpts(),
                 holders: holders(&run.plan.scenario, &record),
                 facts: Some(RunFacts::new(&record)),
@@ -141,8 +147,18 @@ impl RunResult {
     }
 
     fn new(verdict: Verdict) -> Self {
-        let (failures, activity, holders, trace_hash, elapsed, error) = Default::default();
-        Self { verdict, failures, activity, holders, trace_hash, elapsed, error, facts: None }
+        let (failures, sizes, activity, holders, trace_hash, elapsed, error) = Default::default();
+        Self {
+            verdict,
+            failures,
+            sizes,
+            activity,
+            holders,
+            trace_hash,
+            elapsed,
+            error,
+            facts: None,
+        }
     }
 }
 

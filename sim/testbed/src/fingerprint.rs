@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 
 pub(crate) use squall_platform_simulated::fingerprint::digest;
-pub use squall_platform_simulated::fingerprint::{Fingerprint, NOT_HASHED, PROJECT_NAME, compute};
+pub use squall_platform_simulated::fingerprint::{
+    Fingerprint, NOT_HASHED, PROJECT_NAME, REVISION, compute,
+};
 use squall_record::untrusted::one_line;
 
 /// The prefixes of the names whose values are hashes.
@@ -25,6 +27,8 @@ pub fn differences(old: &Fingerprint, new: &Fingerprint) -> Vec<String> {
             (old, new) if old == new => continue,
             (Some(old), Some(new)) => describe_change(name, old, new),
             (Some(_), None) => format!("{name} is missing or no longer used"),
+            // Earlier releases did not record these.
+            (None, _) if name == PROJECT_NAME || name.starts_with(REVISION) => continue,
             (None, _) => format!("{name} is new"),
         };
         // List files last, because there may be many.

@@ -16,7 +16,7 @@
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed on any platform, and its verdict |
 //! | `controls` | runs each control of a scenario at most once |
-//! | [`finding`] | the saved findings, and the failures that they accept |
+//! | `findings` | the credentials and the missing sizes of saved findings |
 //! | `guards` | restricts what is generated for a real platform |
 //! | `platform` | Docker or a Kubernetes cluster |
 //! | [`child`] | child processes with time and memory limits |
@@ -33,7 +33,7 @@ pub mod child;
 mod controls;
 mod discovery;
 mod examples;
-pub mod finding;
+mod findings;
 pub mod fingerprint;
 mod frontend;
 mod guards;

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use squall_explore::RunGenerator;
+use squall_finding::FindingFile;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_record::{MaskedOption, Selection};
 use squall_scenario::file::client::ClientEnvironment;
@@ -16,8 +17,10 @@ use squall_scenario::{
 
 use crate::controls::ControlCache;
 use crate::examples::{ProjectExamples, check_unmasked};
-use crate::finding::{self, FindingFile};
-use crate::{Frontend, OpenError, PlannedRun, upgrade};
+use crate::{Frontend, OpenError, PlannedRun, findings, upgrade};
+
+/// The seed of a run if neither the user nor the scenario sets one.
+pub(crate) const DEFAULT_SEED: u64 = 1;
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
 #[derive(Clone)]
@@ -94,9 +97,13 @@ impl Project {
     }
 
     /// Reads the saved findings of the system that `selection` selects in a scenario file.
-    #[must_use]
-    pub fn with_findings(self, file: &Path, selection: &Selection) -> Self {
-        Self { findings: finding::read(file, selection, &self).into(), ..self }
+    ///
+    /// # Errors
+    ///
+    /// Fails if a finding has an unsupported format.
+    pub fn with_findings(self, file: &Path, selection: &Selection) -> Result<Self, Diagnostics> {
+        let findings = self.source(file, selection).read()?.into();
+        Ok(Self { findings, ..self })
     }
 
     /// Ignores the findings other than those in `files`, which are compared by their names.
@@ -184,6 +191,12 @@ impl Project {
         PlannedRun { plan, seed, control_source: None, controls, findings }
     }
 
+    /// See [`Testbed::plan_scenario`](crate::Testbed::plan_scenario).
+    pub(crate) fn plan_scenario(&self, scenario: Scenario) -> Result<PlannedRun, Diagnostics> {
+        let seed = scenario.seed.unwrap_or(DEFAULT_SEED);
+        Ok(self.run(plan(scenario, &self.programs)?, seed))
+    }
+
     /// Fails if the system has guests, and the local machine denies their sandbox.
     pub(crate) fn check_sandbox(&self) -> Result<(), OpenError> {
         if self.base().inputs.guests.is_empty() {
@@ -233,7 +246,7 @@ pub(crate) fn read_scenario(
 
     let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
-    scenario.supplied = finding::source_credentials(&scenario, programs).unwrap_or_default();
+    scenario.supplied = findings::source_credentials(&scenario, programs).unwrap_or_default();
     for entry in implementations {
         let (name, program) = use_entry(entry).map_err(|error| invalid("--use", entry, error))?;
         scenario.system.implementations.insert(name.to_owned(), ScenarioProgram::named(0, program));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use squall_check::verdict::{self, ControlResult};
 use squall_explore::BASELINE_SEED;
+use squall_finding::{Acceptance, FindingFile, accepted_failures};
 #[cfg(feature = "inspect")]
 use squall_inspect::{Inspection, InspectionRequest};
 use squall_platform_simulated::{self as simulated, ShellSession};
@@ -14,7 +15,6 @@ use squall_scenario::ScenarioPlan;
 use squall_service::exec;
 
 use crate::controls::ControlCache;
-use crate::finding::{FindingFile, accepted_failures};
 use crate::{PlatformError, RealPlatform};
 
 /// The plan of one seed, with its generated commands and faults.
@@ -129,10 +129,11 @@ impl PlannedRun {
         let undecided = record.summary.clone();
         self.decide(&self.plan, &mut record, progress, &run)?;
 
-        let accepted = accepted_failures(&self.findings, &self.plan, &record.summary, |plan| {
-            let mut control = run(&plan, &self.options())?;
-            self.decide(&plan, &mut control, &(), &run).map(|()| control.summary)
-        })?;
+        let Acceptance { accepted, exceeded } =
+            accepted_failures(&self.findings, &self.plan, &record, |plan| {
+                let mut control = run(&plan, &self.options())?;
+                self.decide(&plan, &mut control, &(), &run).map(|()| control.summary)
+            })?;
         if !accepted.is_empty() {
             let failed = std::mem::replace(&mut record.summary, undecided).experiments.pop();
             record.summary.accept(accepted);
@@ -146,6 +147,7 @@ impl PlannedRun {
             }
         }
 
+        record.summary.exceeded = exceeded;
         self.plan.secrets.mask(&mut record);
         self.plan.add_unmet_commands(&mut record.summary);
         Ok(record)

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use squall_explore::{BASELINE_SEED, RunGenerator};
+use squall_finding::{FindingFile, Source};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::calls::{CallFault, CallInventory, CallScope};
 use squall_record::{Branch, RunRecord, Selection, Summary};
@@ -11,20 +12,16 @@ use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::controls::ControlCache;
-use crate::finding::FindingFile;
 use crate::guards::{guard, real_registry};
 use crate::images::{self, PullMode};
-use crate::project::{harness, plan, read_scenario};
+use crate::project::{DEFAULT_SEED, harness, plan, read_scenario};
 use crate::{
     DefaultScenario, Frontend, NoCalls, PlannedRun, Project, RequestHint, baseline, calls, upgrade,
 };
 
-/// The seed of a run if neither the user nor the scenario sets one.
-const DEFAULT_SEED: u64 = 1;
-
 /// A project that is ready to run.
 #[derive(Clone)]
-pub struct Testbed(Project);
+pub struct Testbed(pub(crate) Project);
 
 /// The reason why a project cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -41,10 +38,12 @@ pub enum OpenError {
 
 impl Testbed {
     /// Prepares a project for the simulation. Runs discovery if the project has no scenario file,
-    /// and the baseline if generated faults depend on it.
+    /// the baseline if generated faults depend on it, and each accepted finding that has no size.
     pub fn open(project: Project) -> Result<Self, OpenError> {
         project.check_sandbox()?;
-        Self::open_unchecked(project)
+        let mut testbed = Self::open_unchecked(project)?;
+        testbed.0.findings = testbed.bounded_findings().into();
+        Ok(testbed)
     }
 
     /// Like [`Self::open`], but tests the sandbox only for discovery and the baseline. Use it if
@@ -173,7 +172,7 @@ impl Testbed {
         if project.generator.needs_baseline(selection) {
             set_simulated_baseline(&mut project, selection, programs, &frontend)?;
         }
-        Ok(Self(project.with_findings(file, selection)))
+        Ok(Self(project.with_findings(file, selection)?))
     }
 
     /// Returns the run of a seed, by default of [`Self::default_seed`].
@@ -213,8 +212,7 @@ impl Testbed {
     ///
     /// Fails if the scenario is invalid.
     pub fn plan_scenario(&self, scenario: Scenario) -> Result<PlannedRun, Diagnostics> {
-        let seed = scenario.seed.unwrap_or(DEFAULT_SEED);
-        Ok(self.0.run(plan(scenario, &self.0.programs)?, seed))
+        self.0.plan_scenario(scenario)
     }
 
     /// Returns the faults that [`Self::plan`] generates from a seed. See [`RunGenerator::faults`].
@@ -244,6 +242,11 @@ impl Testbed {
 
     pub fn findings(&self) -> &[FindingFile] {
         &self.0.findings
+    }
+
+    /// Returns this testbed as the source of findings. `selection` must be masked.
+    pub fn source<'a>(&'a self, file: &'a Path, selection: &'a Selection) -> Source<'a> {
+        self.0.source(file, selection)
     }
 
     /// Returns true if discovery has found the system expensive to start.

@@ -11,10 +11,10 @@ pub fn response_check_name(client: &str, step: &str) -> String {
     format!("{client}: {step}{RESPONDS_AS_EXPECTED}")
 }
 
-/// Returns true if records omit a check that passes. `name` is that of the check, or the text of its signature.
-pub fn is_listed_only_on_failure(name: &str) -> bool {
-    name.contains(RESPONDS_AS_EXPECTED)
-        || CHECKS.iter().any(|row| Signature::is_name_of_check(name, row.name))
+/// Returns true if records omit the check of a failure when it passes.
+pub fn is_listed_only_on_failure(failure: &Signature) -> bool {
+    failure.to_string().contains(RESPONDS_AS_EXPECTED)
+        || CHECKS.iter().any(|row| failure.is_of(row.name))
 }
 
 /// A check that a scenario does not declare. Its value is the index of its row in [`CHECKS`].

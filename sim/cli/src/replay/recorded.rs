@@ -3,29 +3,16 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-use serde::Deserialize;
-use squall_record::sweep::{SweepOutcome, SweepSummary, SweepVerdict};
+use squall_record::sweep::{SweepOutcome, SweepVerdict};
 use squall_record::untrusted::one_line;
-use squall_record::{Invocation, Origin, PlatformKind, Replay, Selection, Summary, Verdict};
+use squall_record::{Invocation, PlatformKind, Replay, RunRecord, Selection, Verdict};
+use squall_stored::{ReadError, SweepLine};
 use squall_testbed::fingerprint::Fingerprint;
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};
 use crate::input;
 
 type RecordedRun = (Replay, ExpectedRun);
-
-/// The parts of a record that a replay needs.
-#[derive(Deserialize)]
-struct RecordHeader {
-    summary: Summary,
-    origin: Origin,
-}
-
-/// The last line of a sweep's results.
-#[derive(Deserialize)]
-struct SummaryLine {
-    summary: SweepSummary,
-}
 
 /// Reads the run in `path`. `wanted`, `seed` and `scenario` select among the runs of a sweep.
 pub(super) fn read(
@@ -35,8 +22,9 @@ pub(super) fn read(
     scenario: Option<&Path>,
 ) -> Result<RecordedRun, String> {
     let bytes = input::read(path).map_err(|error| format!("cannot read the record: {error}"))?;
-    let (replay, expected) = match serde_json::from_slice::<RecordHeader>(&bytes) {
+    let (replay, expected) = match squall_stored::read_record(&bytes) {
         Ok(record) => from_record(record)?,
+        Err(error) if let Some(message) = unsupported_format(&error) => return Err(message),
         Err(error) => from_sweep(&bytes, wanted, seed, scenario)?.ok_or_else(|| {
             format!(
                 "neither a record nor a sweep's results: {}\n  help: write one with \
@@ -53,7 +41,11 @@ pub(super) fn read(
     Ok((replay, expected))
 }
 
-fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<RecordedRun, String> {
+fn unsupported_format(error: &ReadError) -> Option<String> {
+    error.help().map(|help| format!("cannot read the record: {error}\n  help: {help}"))
+}
+
+fn from_record(RunRecord { summary, origin, .. }: RunRecord) -> Result<RecordedRun, String> {
     if summary.platform != PlatformKind::Simulation {
         return Err(format!("a run {} cannot be replayed", summary.platform));
     }
@@ -70,7 +62,8 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
         return Err(format!("a replay does not take the option `{option}` from a record"));
     }
     let replay = Replay { seed: Some(summary.seed), ..replay };
-    Ok((replay, ExpectedRun::new(summary, origin.fingerprint)))
+    let release = origin.build.map(|it| it.squall);
+    Ok((replay, ExpectedRun { release, ..ExpectedRun::new(summary, origin.fingerprint) }))
 }
 
 /// Returns `None` if `bytes` contain no run.
@@ -83,16 +76,20 @@ fn from_sweep(
     let mut runs: Vec<(SweepOutcome, Fingerprint)> = Vec::new();
     let mut has_runs = false;
     for line in input::lines(bytes).map_while(Result::ok) {
-        if let Ok(run) = serde_json::from_str::<SweepOutcome>(&line) {
-            has_runs = true;
-            let is_wanted = seed == Some(run.seed)
-                && (wanted.variant.is_none() || wanted.variant == run.selection.variant);
-            runs.extend(is_wanted.then(|| (run, Fingerprint::new())));
-        } else if let Ok(SummaryLine { mut summary }) = serde_json::from_str(&line) {
-            // In concatenated shards, each summary follows its runs.
-            for (run, fingerprint) in runs.iter_mut().filter(|(_, known)| known.is_empty()) {
-                *fingerprint = summary.fingerprints.remove(&run.label()).unwrap_or_default();
+        match squall_stored::read_sweep_line(&line) {
+            Ok(SweepLine::Run(run)) => {
+                has_runs = true;
+                let is_wanted = seed == Some(run.seed)
+                    && (wanted.variant.is_none() || wanted.variant == run.selection.variant);
+                runs.extend(is_wanted.then(|| (*run, Fingerprint::new())));
             }
+            // In concatenated shards, each summary follows its runs.
+            Ok(SweepLine::Summary(mut summary)) => {
+                for (run, fingerprint) in runs.iter_mut().filter(|(_, known)| known.is_empty()) {
+                    *fingerprint = summary.fingerprints.remove(&run.label()).unwrap_or_default();
+                }
+            }
+            Err(error) => unsupported_format(&error).map_or(Ok(()), Err)?,
         }
     }
     if !has_runs {
@@ -132,6 +129,17 @@ fn from_sweep(
         _ => Verdict::Inconclusive,
     };
     let replay = Invocation::default().replay(&run.file, &run.selection, Some(seed));
-    let SweepOutcome { accepted, nondeterminism, .. } = run;
-    Ok(Some((replay, ExpectedRun { trace_hash, verdict, accepted, nondeterminism, fingerprint })))
+    let SweepOutcome { findings, accepted, nondeterminism, .. } = run;
+    let failure = findings.into_iter().find_map(|it| it.signature);
+    let release = fingerprint.get(squall_record::Origin::RELEASE).cloned();
+    let expected = ExpectedRun {
+        trace_hash,
+        verdict,
+        failure,
+        accepted,
+        nondeterminism,
+        release,
+        fingerprint,
+    };
+    Ok(Some((replay, expected)))
 }

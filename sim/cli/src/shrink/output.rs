@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use squall_explore::shrink::ShrunkScenario;
+use squall_finding::Destination;
 use squall_record::{Selection, Signature, Verdict};
 use squall_scenario::file::write::write;
-use squall_scenario::file::{Located, relocate};
+use squall_scenario::file::{FailureSize, Located, relocate};
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_sweep::finding::{self, Destination};
 use squall_sweep::shrink::RunResult;
 use squall_testbed::{OpenError, Project, Testbed};
 use squall_view::output::{OutputFormat, findings_owner};
@@ -85,7 +85,7 @@ impl Shrink<'_> {
     pub(super) fn save(
         &mut self,
         shrunk: &ShrunkScenario,
-        goal: &Signature,
+        (goal, size): (&Signature, FailureSize),
         result: &RunResult,
     ) -> Result<ShrunkFile, CommandExit> {
         let source = self.source;
@@ -106,8 +106,8 @@ impl Shrink<'_> {
 
         let replay = context.invocation.replay(input, &source.selection, Some(self.run.seed));
         let command = replay.shrink_command(self.failure.failure.as_deref());
-        let scenario = self.scenario(shrunk.scenario.clone(), goal, result);
-        let saved = finding::save(source, scenario, (&command, &comment), &self.destination);
+        let scenario = self.scenario(shrunk.scenario.clone(), (goal, size), result);
+        let saved = source.source().save(scenario, (&command, &comment), &self.destination);
         let (path, scenario) = saved.map_err(|why| bad_input(format_args!("not saved: {why}")))?;
 
         self.destination = Destination::Replace(path.clone());
@@ -116,7 +116,12 @@ impl Shrink<'_> {
     }
 
     /// Adds the keys that describe the failure.
-    fn scenario(&self, mut scenario: Scenario, goal: &Signature, result: &RunResult) -> Scenario {
+    fn scenario(
+        &self,
+        mut scenario: Scenario,
+        (goal, size): (&Signature, FailureSize),
+        result: &RunResult,
+    ) -> Scenario {
         let seed = self.run.seed;
         let variant = self.source.selection.variant.as_deref();
         scenario.file.clone_from(&self.run.plan.scenario.file);
@@ -133,16 +138,14 @@ impl Shrink<'_> {
         }
 
         // The goal may have `*` in place of an id.
-        let name = goal.to_string();
         let failures = result.failures.iter().map(|one| &one.signature);
-        let failures =
-            failures.map(|it| if it.is_named(&name) { name.clone() } else { it.to_string() });
+        let failures = failures.map(|it| if goal.covers(it) { goal } else { it }.to_string());
         scenario.expected_failures = failures.map(Located::from).collect();
 
         let original = self.run.plan.scenario.finding.clone();
-        let original = original.filter(|it| goal.matches_text(&it.signature));
+        let original = original.filter(|it| goal.matches(&it.signature));
         scenario.finding =
-            original.or_else(|| Some(finding::describe(self.source, &scenario, name)));
+            original.or_else(|| Some(self.source.source().describe(&scenario, goal.clone(), size)));
         scenario
     }
 }

@@ -4,12 +4,13 @@
 
 use std::path::Path;
 
+use squall_finding::Destination;
 use squall_record::Signature;
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepOutcome, SweepSummary, SweepVerdict,
     TrackedFinding,
 };
-use squall_sweep::finding::{Destination, Finding, TrialTally};
+use squall_sweep::finding::{Finding, TrialTally};
 use squall_sweep::{Executor, SweepGrid, SweepScenario};
 
 use super::args::SweepArgs;
@@ -108,7 +109,15 @@ impl SweepFindings {
             let mut findings = Vec::from_iter(self.matching(failure).cloned());
             let mut save = || {
                 if findings.is_empty() {
-                    findings.extend(shrink_failure(failure, scenarios, context, &executor)?);
+                    let Some((finding, is_own)) =
+                        shrink_failure(failure, scenarios, context, &executor)?
+                    else {
+                        return Ok(());
+                    };
+                    findings.push(finding);
+                    if !is_own {
+                        return Ok(());
+                    }
                 }
                 let executor = executor.within(SHRINK_TIME);
                 let runs_max = seed_count(args);
@@ -128,7 +137,7 @@ impl SweepFindings {
                 let saved = finding.status(&TrialTally::default(), summary, Some(failure));
                 let is_own = |row: &&mut TrackedFinding| {
                     row.file == saved.file
-                        || (row.file.is_none() && row.signature == saved.signature)
+                        || (row.file.is_none() && row.signature.preserves(&saved.signature))
                 };
                 if let Some(row) = rows.iter_mut().filter(|row| row.is(failure)).find(is_own) {
                     (row.file, row.faults, row.before) = (saved.file, saved.faults, saved.before);
@@ -147,13 +156,13 @@ impl SweepFindings {
 }
 
 /// Shrinks a failure and saves it in a new file, in at most half of the remaining time. Returns `None` if
-/// it is not a finding.
+/// it is not a finding, and otherwise also whether this command has saved it, and not a concurrent one.
 fn shrink_failure(
     failure: &DistinctFailure,
     scenarios: &[&SweepScenario],
     context: &Context,
     executor: &Executor,
-) -> Result<Option<Finding>, CommandExit> {
+) -> Result<Option<(Finding, bool)>, CommandExit> {
     let is_source =
         |it: &&&SweepScenario| (&it.file, &it.selection) == (&failure.file, &failure.selection);
     let source = scenarios.iter().find(is_source);
@@ -178,8 +187,14 @@ fn shrink_failure(
     };
 
     let shrunk = shrink.run(&executor.with_share(0.5).within(SHRINK_TIME))?;
-    let Shrunk::Saved(Some(file), _) = shrunk else { return Ok(None) };
-    Finding::new(*file, source, &[]).map(Some).map_err(context.reject(Path::new(&source.file)))
+    let (file, is_own) = match shrunk {
+        Shrunk::Saved(Some(file), _) => (file, true),
+        Shrunk::Duplicate(file) => (file, false),
+        Shrunk::Saved(None, _) | Shrunk::Nothing(_) => return Ok(None),
+    };
+    let finding =
+        Finding::new(*file, source, &[]).map_err(context.reject(Path::new(&source.file)))?;
+    Ok(Some((finding, is_own)))
 }
 
 fn seed_count(args: &SweepArgs) -> u64 {
@@ -190,5 +205,5 @@ fn seed_count(args: &SweepArgs) -> u64 {
 fn unsaved(failure: &DistinctFailure, summary: &SweepSummary) -> Option<TrackedFinding> {
     let scenario = failure.label();
     let now = FailureCounts { failed: failure.runs, runs: summary.runs_of(&scenario) };
-    Some(TrackedFinding::new(scenario, failure.signature.as_ref()?.to_string(), now))
+    Some(TrackedFinding::new(scenario, failure.signature.clone()?, now))
 }

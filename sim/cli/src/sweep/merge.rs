@@ -1,5 +1,6 @@
 //! `squall sweep --merge`: combines the outputs of a sweep's shards.
 
+use std::fmt::Display;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
@@ -62,10 +63,14 @@ fn read(path: &Path, merger: &mut ShardMerger) -> Result<(), Diagnostic> {
         if !line.starts_with('{') {
             continue;
         }
-        merger.add_line(&line).map_err(|error| {
+        let invalid = |error: &dyn Display, help: Option<&str>| {
+            let usual = "pass files written by `squall sweep --output FILE`, and delete any truncated last line";
             Diagnostic::at(at(number), format!("invalid sweep result: {error}"))
-                .help("pass files written by `squall sweep --output FILE`, and delete any truncated last line")
-        })?;
+                .help(help.unwrap_or(usual))
+        };
+        let line =
+            squall_stored::read_sweep_line(&line).map_err(|error| invalid(&error, error.help()))?;
+        merger.add_line(line).map_err(|error| invalid(&error, None))?;
     }
     merger.end_file(&shown);
     Ok(())

@@ -20,13 +20,13 @@ use crate::output::{print_json, width};
 use crate::replay::check_recorded;
 use crate::text_stdout::TextStdout;
 
-pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
+pub(super) fn run(args: &mut WhyArgs, context: &Context) -> CommandResult {
     if args.run.selection.branch.is_some() {
         return Err(bad_input(
             "a branch cannot be reseeded again; analyze its seed without `--branch`",
         ));
     }
-    let (testbed, run) = context.plan(&args.run)?;
+    let (testbed, run) = context.plan(&mut args.run)?;
     let executor = context.executor()?;
 
     let original = executor.map(&[&run], |run| {

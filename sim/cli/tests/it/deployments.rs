@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, directory_with, edit, expect_error, isolated,
-    nginx_directory, out, read, run, run_unwrapped, write,
+    NGINX, NGINX_COMPOSE, assert_contains, directory_with, edit, expect_error, expect_status,
+    isolated, nginx_directory, out, out_json, read, run, run_unwrapped, write,
 };
 use crate::images::save;
 
@@ -119,6 +119,31 @@ fn upgrade_from_a_git_revision_changes_no_tracked_file() {
         (git(project, "status --short --untracked-files=no"), read(project, "nginx.conf")),
         before
     );
+}
+
+#[test]
+fn finding_and_record_have_the_commit_of_a_git_revision() {
+    let scenario = "scenario: s
+system: {compose: docker-compose.yml, version: HEAD}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+phases:
+  - {experiment: back, for: 6s, steps: [{apply: .}, {at: 3s, apply: HEAD}], expect: {success: 100%}}
+  - {experiment: calm, for: 1s}";
+    let project = &nginx_directory("deployments-commit", &[("s.yaml", scenario)]);
+    for line in ["init --quiet", "add .", "commit --quiet --message=first"] {
+        git(project, line);
+    }
+    let commit = git(project, "rev-parse HEAD");
+    edit(project, "nginx.conf", "200", "500");
+    let json = out_json(&expect_status(project, "run s.yaml --format json --record r.json", 1));
+    run(project, "shrink s.yaml --experiment back --max-runs 3", 1);
+    assert_eq!(read(project, "squall/findings/s-back.yaml").matches(commit.trim()).count(), 2);
+    assert_contains(&read(project, "s-shrunk.yaml"), &[commit.trim()]);
+
+    git(project, "commit --quiet --all --message=second");
+    let trace = json["run"]["trace_hash"].as_str().unwrap();
+    run(project, &format!("run squall/findings/s-back.yaml --expect-trace {trace}"), 1);
+    assert_contains(&run(project, "run r.json", 1), &["reproduced: failed"]);
 }
 
 #[test]

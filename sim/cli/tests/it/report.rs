@@ -38,6 +38,6 @@ fn report_command_reproduces_the_output_of_a_run_from_its_saved_record() {
 fn unreadable_record_is_rejected_with_help() {
     let files = [("old.json", r#"{"summary": {}}"#), ("truncated.json", r#"{"summary": {"#)];
     let directory = directory_with("report-unreadable", &files);
-    expect_error(&directory, "report old.json", &["another version of Squall"]);
+    expect_error(&directory, "report old.json", &["missing field", "writes one"]);
     expect_error(&directory, "report truncated.json", &["the file is truncated"]);
 }

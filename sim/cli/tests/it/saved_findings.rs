@@ -236,6 +236,68 @@ phases: [{phase: a, for: 3s, steps: [{at: 1s, for: 1s, http: {target: web, port:
 }
 
 #[test]
+fn acceptance_covers_only_a_failure_of_about_the_saved_size() {
+    let project = nginx_directory("accepted-size", &[(POWER, "")]);
+    let api = "    depends_on: [api]\n  api: {image: nginx, x-squall: {use: emulator}}\n  \
+               spare: {image: nginx, x-squall: {use: emulator}}";
+    append(&project, "docker-compose.yml", api);
+    let upstream = "upstream u { server api fail_timeout=1s; server spare:81; } server {";
+    edit(&project, "nginx.conf", "server {", upstream);
+    edit(&project, "nginx.conf", "return 200 \"hello\"", "proxy_pass http://u");
+    set_steps(&project, "{at: 1s, kill: api, for: 1s}");
+    run(&project, &format!("shrink s.yaml --output {POWER}"), 1);
+    append(&project, POWER, "accepted: there is one replica");
+    run(&project, "run s.yaml", 0);
+
+    edit(&project, "nginx.conf", "fail_timeout=1s", "fail_timeout=7s");
+    for line in ["run s.yaml", "sweep s.yaml --seeds 0..1"] {
+        let text = unwrapped(&run(&project, line, 1));
+        assert_contains(&text, &["not accepted: the failure reaches", "s-power.yaml has `size: "]);
+    }
+    let size = read(&project, POWER).lines().find(|it| it.contains("size:")).unwrap().to_owned();
+    // A size that cannot be saved would grow with the failure.
+    edit(&project, POWER, &size, "  # no size");
+    assert_contains(&unwrapped(&run(&project, "run s.yaml", 1)), &["cannot update", "has no size"]);
+    edit(&project, POWER, "  # no size", "  size: 5s");
+    run(&project, "run s.yaml", 0);
+}
+
+#[test]
+fn concurrent_commands_save_a_finding_once() {
+    for line in ["run s.yaml", "sweep s.yaml --experiment power --seeds 0..1 --shrink"] {
+        let project = experiments("findings-concurrent");
+        fs::remove_dir_all(project.join("squall")).unwrap();
+        std::thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| assert_contains(&run(&project, line, 1), &["squall/findings/"]));
+            }
+        });
+        assert_eq!(count_findings(&project), 1, "{line}");
+    }
+}
+
+#[test]
+fn finding_of_an_experiment_that_another_has_replaced_is_ongoing() {
+    let project = experiments("findings-replaced");
+    let other = "  other: {image: nginx, x-squall: {use: emulator}}";
+    append(&project, "docker-compose.yml", other);
+    let head = format!("{HEAD}phases: [{{experiment: calm, for: 1s}}, ");
+    write(
+        &project,
+        "s.yaml",
+        &(head + "{experiment: power, for: 3s, steps: [{power_off: web, for: 2s}]}]"),
+    );
+    fs::remove_file(project.join(POWER)).unwrap();
+    run(&project, "run s.yaml", 1);
+    edit(&project, POWER, "power_off: web", "power_off: other");
+    edit(&project, POWER, "experiment: power", "experiment: gone");
+    assert_contains(&run(&project, "run s.yaml", 1), &[&format!("ongoing: {POWER}")]);
+
+    edit(&project, POWER, "experiment: gone", "experiment: power");
+    assert_contains(&run(&project, "run s.yaml", 1), &["new: "]);
+}
+
+#[test]
 fn startup_failure_is_saved_once() {
     let project =
         nginx_directory("findings-startup", &[("s.yaml", &format!("{HEAD}{EXPERIMENTS}"))]);
@@ -286,9 +348,14 @@ fn no_command_replaces_a_saved_scenario() {
     assert_eq!(read(&project, POWER), measured);
 
     edit(&project, POWER, "failed: 10", "failed: 1");
-    let edited = append(&project, POWER, "# ticket 4711");
+    append(&project, POWER, "# ticket 4711");
+    run(&project, "sweep s.yaml --seeds 0..1 --shrink", 1);
+    assert_eq!(read(&project, POWER), measured + "# ticket 4711\n");
+
+    edit(&project, POWER, "failed: 10", "failed: 1 # too few");
+    let edited = read(&project, POWER);
     let output = expect_status(&project, "sweep s.yaml --seeds 0..1 --shrink", 1);
-    assert_contains(&err(&output), &["has been edited", "\"failed\":10"]);
+    assert_contains(&err(&output), &["key has comments", "\"failed\":10"]);
     expect_error(&project, &format!("shrink {POWER} --output {POWER}"), &["--force"]);
     assert_eq!(count_findings(&project), 1);
 

@@ -220,3 +220,22 @@ fn test_that_fails_after_healing_precedes_one_that_fails_during_a_fault() {
     let first = checks.find(|check| check["passed"] == false).unwrap();
     assert_eq!([&first["name"], &first["detail"]], ["test b", "after healing: no"]);
 }
+
+#[test]
+#[needs(GUESTS, PYTEST)]
+fn verdict_says_that_an_accepted_test_has_ended_the_command() {
+    let tests = "def test_a():\n    assert False\n\ndef test_b():\n    pass\n";
+    let command = "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 /usr/bin/python3 -m pytest --junitxml=r.xml";
+    let project = project("exit-first", command, ("test_x.py", tests));
+    let finding = "squall/findings/a.yaml";
+    write(&project, finding, "");
+    run(&project, &format!("shrink x.yaml --max-runs 0 --output {finding}"), 1);
+    write(&project, finding, &(read(&project, finding) + "accepted: it is a known bug\n"));
+
+    let unrun = "the tests after the accepted failure";
+    assert!(!run_unwrapped(&project, "run x.yaml", 0).contains(unrun));
+    write(&project, "pytest.ini", "[pytest]\naddopts = -x\n");
+    for line in ["run x.yaml", "run x.yaml --quiet"] {
+        assert_contains(&run_unwrapped(&project, line, 0), &["passed: ", unrun]);
+    }
+}

@@ -31,6 +31,9 @@ pub const NOT_HASHED: &str = "not hashed";
 /// The entry with the name of a Compose project, which is part of the names of its containers.
 pub const PROJECT_NAME: &str = "project name";
 
+/// The start of the name of an entry that has the commit of a Git revision.
+pub const REVISION: &str = "revision ";
+
 /// Computes a plan's fingerprint.
 pub fn compute(plan: &ScenarioPlan, squall_version: &str) -> Fingerprint {
     collect(plan, squall_version).0
@@ -40,12 +43,14 @@ fn collect(plan: &ScenarioPlan, squall_version: &str) -> (Fingerprint, FileDetai
     let inputs = &plan.inputs;
     let mut hasher = FileHasher::new(&inputs.directory, inputs.view.clone());
     let mut fingerprint = Fingerprint::from([
-        ("Squall version".to_owned(), squall_version.to_owned()),
+        (squall_record::Origin::RELEASE.to_owned(), squall_version.to_owned()),
         ("architecture".to_owned(), std::env::consts::ARCH.to_owned()),
     ]);
     if let PlannedSystem::Compose(compose) = &plan.cluster {
         fingerprint.insert(PROJECT_NAME.to_owned(), compose.project.clone());
     }
+    fingerprint
+        .extend(plan.commits.iter().map(|(name, it)| (format!("{REVISION}{name}"), it.clone())));
 
     let containers = with_versions(&plan.outline.containers);
     for container in &containers {

@@ -1,13 +1,14 @@
 //! Failures permitted by a scenario's `allow_failure`, and the test for exceeding the permitted
 //! rate.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailureRateInterval;
 
 /// A scenario's `allow_failure` setting. It is copied into each outcome that it covers, so that
 /// merging sweep results does not need the scenario file.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct FailureAllowance {
     /// The permitted fraction of failing runs, from 0 to 1.
     pub rate: f64,
@@ -15,7 +16,7 @@ pub struct FailureAllowance {
 }
 
 /// The runs of one scenario whose failures are covered by `allow_failure`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AllowedRuns {
     pub runs: u64,
     #[serde(flatten)]

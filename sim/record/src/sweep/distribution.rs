@@ -1,12 +1,13 @@
 //! The distribution of a metric over many runs.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const BINS: usize = 10;
 
 /// Summary statistics of a metric over the runs that report it. Percentiles use the nearest-rank
 /// method.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MetricDistribution {
     pub runs: u64,
     pub min: f64,
@@ -18,7 +19,7 @@ pub struct MetricDistribution {
     pub histogram: Vec<HistogramBin>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HistogramBin {
     pub from: f64,
     /// The bin's upper bound, which is exclusive except in the last bin.

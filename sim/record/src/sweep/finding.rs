@@ -1,8 +1,10 @@
 //! The status of a finding in a sweep, and the number of runs that shows it to be fixed.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{DistinctFailure, FailureRateInterval};
+use crate::{Signature, signature};
 
 /// The probability that a failure is missed by all required runs.
 const MISS_PROBABILITY: f64 = 0.05;
@@ -11,7 +13,9 @@ const MISS_PROBABILITY: f64 = 0.05;
 const RATE_SHARE_MIN: f64 = 0.5;
 
 /// The status of a finding, most severe first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum FindingStatus {
     /// It occurred, and had not been saved.
@@ -38,7 +42,7 @@ impl FindingStatus {
 }
 
 /// How often a failure occurred.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FailureCounts {
     pub failed: u64,
     pub runs: u64,
@@ -55,13 +59,14 @@ impl FailureCounts {
 }
 
 /// A new or saved finding in the result of a command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TrackedFinding {
     pub status: FindingStatus,
     /// The [`label`](super::label) of the swept scenario.
     pub scenario: String,
-    /// The text of the signature.
-    pub signature: String,
+    #[serde(with = "signature::as_text")]
+    #[schemars(with = "String")]
+    pub signature: Signature,
     /// The counts in this sweep.
     pub now: FailureCounts,
     /// The counts that were measured when it was saved.
@@ -76,7 +81,7 @@ pub struct TrackedFinding {
 
 impl TrackedFinding {
     /// Creates a new finding without a file.
-    pub fn new(scenario: String, signature: String, now: FailureCounts) -> Self {
+    pub fn new(scenario: String, signature: Signature, now: FailureCounts) -> Self {
         let (before, file, faults, reason) = Default::default();
         Self { status: FindingStatus::New, scenario, signature, now, before, file, faults, reason }
     }
@@ -85,7 +90,7 @@ impl TrackedFinding {
     pub fn is(&self, failure: &DistinctFailure) -> bool {
         self.status != FindingStatus::Known
             && failure.label() == self.scenario
-            && failure.signature.as_ref().is_some_and(|it| it.matches_text(&self.signature))
+            && failure.signature.as_ref().is_some_and(|it| it.matches(&self.signature))
     }
 }
 

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FailureAllowance, SweepProperty};
 use crate::{ReplacedContainers, Scope, Selection, Signature};
 
 /// The verdict of a run in a sweep, or the reason why it has none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum SweepVerdict {
     /// All expectations and invariants passed.
@@ -67,7 +70,7 @@ impl SweepVerdict {
 }
 
 /// A reason why a run did not pass: a failed check, an inconclusive check or a simulator error.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SweepFinding {
     pub kind: FindingKind,
     /// The invariant, the expectation with its phase, or the kind of simulator error. Identical for
@@ -80,7 +83,9 @@ pub struct SweepFinding {
 }
 
 /// The source of a [`SweepFinding`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum FindingKind {
     Invariant,
@@ -91,7 +96,7 @@ pub enum FindingKind {
     Simulator,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SweepOutcome {
     pub scenario: String,
     /// The scenario's path, as passed to the sweep.

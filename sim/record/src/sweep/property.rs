@@ -2,13 +2,16 @@
 
 use std::cmp::Reverse;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{SweepOutcome, label};
 use crate::{PropertyKind, Selection};
 
 /// The result of a property in one run. A later variant takes precedence if a run has several.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum SweepPropertyStatus {
     /// The run did not satisfy or did not reach the property, which is not a failure.
@@ -19,7 +22,7 @@ pub enum SweepPropertyStatus {
 }
 
 /// A property in one run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SweepProperty {
     pub kind: PropertyKind,
     pub result: SweepPropertyStatus,
@@ -29,7 +32,7 @@ pub struct SweepProperty {
 }
 
 /// A run that demonstrates a property's result.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct ExampleSeed {
     pub seed: u64,
     #[serde(flatten)]
@@ -37,7 +40,7 @@ pub struct ExampleSeed {
 }
 
 /// The number of runs of one scenario with each result for one property.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PropertyTally {
     pub file: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -11,7 +12,9 @@ use super::{
 use crate::calls::CallInventory;
 use crate::{ReplacedContainers, Scope, Selection, Signature};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum SweepEnding {
     Complete,
@@ -23,7 +26,7 @@ pub enum SweepEnding {
 }
 
 /// Number of runs per verdict.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VerdictCounts {
     pub runs: u64,
     pub passed: u64,
@@ -83,7 +86,7 @@ impl VerdictCounts {
 ///
 /// A test that fails in the same way during and outside faults is one failure. Its signature, seed and
 /// text are then those of a run in which it failed outside a fault.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DistinctFailure {
     pub scenario: String,
     pub file: String,
@@ -113,7 +116,7 @@ pub struct DistinctFailure {
 }
 
 /// The result of a sweep or a merge. It is the last line of the JSON output.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SweepSummary {
     /// The shard, as `I/N`.
     pub shard: String,
@@ -261,7 +264,7 @@ impl DistinctFailure {
 }
 
 /// The results of repeating a sample of a sweep's runs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SampledReplays {
     /// Number of runs that were repeated.
     pub runs: u64,
@@ -269,7 +272,7 @@ pub struct SampledReplays {
 }
 
 /// A run that had another result when it was repeated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DivergedRun {
     pub file: String,
     pub seed: u64,

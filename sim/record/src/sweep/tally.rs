@@ -61,7 +61,7 @@ impl SweepTally {
         outcome.findings.iter().filter_map(|it| it.signature.as_ref()).all(|signature| {
             let failures = self.failures.values().flatten().filter(|(_, it)| it.label() == label);
             let mut seen = failures.filter_map(|(_, it)| it.signature.as_ref());
-            seen.any(|it| it == signature || *it == signature.without_timing())
+            seen.any(|it| it.preserves(signature))
         })
     }
 

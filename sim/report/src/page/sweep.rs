@@ -142,7 +142,7 @@ fn write_findings(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()>
         let runs = runs.filter(|(_, run)| run.label() == finding.scenario);
         let examples = runs.filter_map(|(index, run)| {
             let matching = run.findings.iter().find(|one| {
-                one.signature.as_ref().is_some_and(|it| it.matches_text(&finding.signature))
+                one.signature.as_ref().is_some_and(|it| it.matches(&finding.signature))
             })?;
             Some((matching.text.as_str(), run.seed, sweep.run_indices.get(&index)))
         });
@@ -157,7 +157,7 @@ fn write_findings(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()>
             out,
             "<tr><th scope=\"row\">{}<small>{}</small><small>{}</small></th>\
              <td class=\"{class}\">{}<br>{}</td><td>",
-            HtmlEscaped(&finding.signature),
+            HtmlEscaped(&finding.signature.to_string()),
             HtmlEscaped(example.map_or("", |(message, ..)| message)),
             HtmlEscaped(finding.file.as_deref().unwrap_or("not saved")),
             finding.status.as_str(),

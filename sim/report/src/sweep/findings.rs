@@ -16,7 +16,7 @@ pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<
         writeln!(out)?;
     }
     let name = |finding: &TrackedFinding| match summary.scenarios.len() {
-        1 => one_line(&finding.signature, SIGNATURE_MAX),
+        1 => one_line(&finding.signature.to_string(), SIGNATURE_MAX),
         _ => one_line(&format!("{}: {}", finding.scenario, finding.signature), SIGNATURE_MAX),
     };
     let width = summary.findings.iter().map(|it| name(it).chars().count()).max().unwrap_or(0);

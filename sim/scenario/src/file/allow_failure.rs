@@ -29,7 +29,10 @@ impl KnownFailure {
         let has_failed = !failures.is_empty();
         let inconclusive = FailedCheck::inconclusive_in(summary).into_iter().map(Signature::from);
         let mut all = failures.into_iter().chain(inconclusive);
-        has_failed && all.all(|one| self.checks.0.iter().any(|name| one.is_named(&name.value)))
+        has_failed
+            && all.all(|one| {
+                self.checks.0.iter().any(|name| Signature::parse(&name.value).covers(&one))
+            })
     }
 }
 

@@ -2,13 +2,22 @@
 //!
 //! They have no effect on a run of the file itself.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_yaml::{FileProblems, Located};
+use squall_record::{Signature, signature};
+use squall_yaml::{FileProblems, Located, scalar};
+
+use crate::units::Time;
 
 /// A failure that Squall has saved.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub struct SavedFinding {
+    /// Number of the file's format. Default: the file is from 0.3.0 or earlier.
+    #[serde(default)]
+    pub format: u32,
     /// Name of the file in which the failure was found. Its findings are in `squall/findings` next to it.
     pub source: String,
     /// Variant in which the failure was found. The finding applies only to it. Default: none.
@@ -18,26 +27,56 @@ pub struct SavedFinding {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<String>,
     /// Signature of the failure.
-    pub signature: String,
+    #[serde(with = "signature::as_text")]
+    #[schemars(with = "String")]
+    pub signature: Signature,
+    /// Longest time between a fault and a write or request that the failure affected, or `any`. `accepted` covers
+    /// twice this time, and at least 2s. Default: measured when it is first needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<FailureSize>,
     /// Number of measured runs that had this failure. Default: not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<u32>,
     /// Number of measured runs in which the saved faults had an effect and the check passed. Default: not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passed: Option<u32>,
-    /// Hash of the scenario and options that were measured. The counts apply only while it matches.
+    /// The options of the measured runs, and the requests of this file that they lacked. Default: unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measured_with: Option<BTreeSet<String>>,
+    /// Hash of the scenario and options that were measured. The counts apply only while it matches or, for a
+    /// default scenario, while `measured_with` does.
     pub digest: String,
     /// Other signatures that the same check had at that time. Default: none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub other_failures: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "signature::as_texts")]
+    #[schemars(with = "Vec<String>")]
+    pub other_failures: Vec<Signature>,
     /// What the measured runs did not test, such as services without traffic. A run with other
-    /// gaps does not show a fix. Default: none.
+    /// gaps does not show a fix. `*` allows any gap. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,
     /// The value of the top-level key `accepted`.
     #[serde(skip)]
     pub accepted: Option<String>,
 }
+
+impl SavedFinding {
+    /// Returns true if a run with this gap can show a fix.
+    pub fn allows_gap(&self, gap: &str) -> bool {
+        self.gaps.iter().any(|known| known == gap || known == "*")
+    }
+}
+
+/// How far from a fault a failure reaches. `None` is any distance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailureSize(pub Option<Duration>);
+
+scalar!(
+    FailureSize,
+    "a duration or `any`",
+    ["1s", "any"],
+    |text| Ok(Self((text != "any").then(|| text.parse::<Time>()).transpose()?.map(|it| it.0))),
+    |size| size.0.map_or("any".to_owned(), |it| Time(it).to_string()),
+);
 
 pub(super) fn read(
     finding: Option<SavedFinding>,

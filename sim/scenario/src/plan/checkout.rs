@@ -26,6 +26,8 @@ pub(super) struct Checkout {
     pub(super) repository: PathBuf,
     /// The directory with the files of the revision.
     pub(super) root: PathBuf,
+    /// The full hash of the revision.
+    pub(super) commit: String,
 }
 
 impl Checkout {
@@ -51,9 +53,9 @@ impl Checkout {
             cache::directory().ok_or("there is no cache directory for a checkout")?.join(CHECKOUTS);
         let root = parent.join(format!("{commit:.12}-{:08x}", hasher.finish() as u32));
 
-        let checkout = Self { repository, root };
+        let checkout = Self { repository, root, commit };
         checkout
-            .write(&parent, &commit, &ignored)
+            .write(&parent, &checkout.commit, &ignored)
             .map_err(|error| format!("cannot check it out: {error}"))?;
         Ok(checkout)
     }

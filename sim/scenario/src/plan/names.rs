@@ -430,7 +430,7 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
     let known: Vec<String> = known.map(|check| check.to_string()).collect();
     // The names of tests are known only at run time.
     for name in listed_failures(scenario).filter(|name| !name.value.starts_with(TEST_PREFIX)) {
-        if !known.iter().any(|check| Signature::is_name_of_check(&name.value, check)) {
+        if !known.iter().any(|check| Signature::parse(&name.value).is_of(check)) {
             let message = format!("no invariant or expectation is named `{}`", name.value);
             problems.add_with_help(name.line, message, suggestion(&name.value, &known));
         }

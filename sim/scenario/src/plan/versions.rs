@@ -1,5 +1,6 @@
 //! Finds the files of each version of the system: the one that starts, and those that the steps deploy.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use squall_compose::DEFAULT_FILE_NAMES;
@@ -27,6 +28,8 @@ pub(super) struct SystemVersions {
     pub(super) deployed: Vec<SystemVersion>,
     /// The directories of the Git revisions.
     pub(super) checkouts: Vec<PathBuf>,
+    /// The commit of each Git revision.
+    pub(super) commits: BTreeMap<String, String>,
     /// The current version, if the system starts in another and no step deploys one. It is planned only so that `use` can
     /// name its services.
     pub(super) current: Option<SystemVersion>,
@@ -39,12 +42,14 @@ impl SystemVersions {
         scenario: &mut Scenario,
         directory: &Path,
         source: &FileSource,
+        commits: &BTreeMap<String, String>,
         problems: &mut FileProblems,
     ) -> Self {
         let mut resolver = VersionResolver {
             system: &scenario.system,
             directory,
             source,
+            commits,
             checkouts: Vec::new(),
             warnings: Vec::new(),
         };
@@ -102,6 +107,11 @@ impl SystemVersions {
                 is_upgrade: true,
             }),
             warnings: resolver.warnings,
+            commits: resolver
+                .checkouts
+                .iter()
+                .map(|(name, it)| (name.clone(), it.commit.clone()))
+                .collect(),
             checkouts: resolver.checkouts.into_iter().map(|(_, it)| it.root).collect(),
         }
     }
@@ -111,11 +121,29 @@ impl SystemVersions {
     }
 }
 
+impl super::ScenarioPlan {
+    /// Replaces each Git revision in `scenario`, which is derived from this plan's, with its commit.
+    pub fn pin_versions(&self, scenario: &mut Scenario) {
+        let steps = scenario.phases.iter_mut().flat_map(|phase| &mut phase.steps);
+        let deployed = steps.filter_map(|step| match &mut step.action {
+            StepAction::Fault(Fault::Deploy(deployment), _) => deployment.version.as_mut(),
+            _ => None,
+        });
+        for version in deployed.chain(scenario.system.version.as_mut().map(|it| &mut it.value)) {
+            if let Some(commit) = self.commits.get(version) {
+                version.clone_from(commit);
+            }
+        }
+    }
+}
+
 struct VersionResolver<'a> {
     system: &'a SystemSpec,
     /// The directory that the scenario's paths are relative to.
     directory: &'a Path,
     source: &'a FileSource,
+    /// See [`ProgramRegistry::commits`](super::ProgramRegistry::commits).
+    commits: &'a BTreeMap<String, String>,
     checkouts: Vec<(String, Checkout)>,
     warnings: Vec<String>,
 }
@@ -226,8 +254,9 @@ impl VersionResolver<'_> {
             .position(|(it, _)| it == revision)
             .unwrap_or(self.checkouts.len());
         if index == self.checkouts.len() {
-            let checkout = Checkout::new(self.directory, revision).map_err(|why| {
-                let message = format!("the version `{revision}` is not a directory, and {why}");
+            let wanted = self.commits.get(revision).map_or(revision, String::as_str);
+            let checkout = Checkout::new(self.directory, wanted).map_err(|why| {
+                let message = format!("the version `{wanted}` is not a directory, and {why}");
                 InvalidValue::new(message, "name a directory, or a tag, branch or commit; a shallow clone may need `git fetch`")
             })?;
             self.checkouts.push((revision.to_owned(), checkout));

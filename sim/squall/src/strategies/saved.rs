@@ -139,26 +139,12 @@ impl SavedCase {
     }
 
     fn read(path: &Path) -> Result<Self, Diagnostics> {
-        #[derive(Deserialize)]
-        struct Header {
-            format: u32,
-        }
-
-        let unreadable = |error: &dyn std::error::Error| {
+        let unreadable = |error: &dyn std::error::Error, help: Option<&str>| {
             Diagnostic::new(format!("cannot read the saved case `{}`: {error}", path.display()))
-                .help("restore the file from version control, or delete it")
+                .help(help.unwrap_or("restore the file from version control, or delete it"))
         };
-        let text = fs::read_to_string(path).map_err(|error| unreadable(&error))?;
-        // A newer format may have other fields.
-        let Header { format } = serde_json::from_str(&text).map_err(|error| unreadable(&error))?;
-        if format > FORMAT {
-            let message = format!(
-                "the saved case `{}` has format {format}, but this release reads formats up to {FORMAT}",
-                path.display()
-            );
-            return Err(Diagnostic::new(message).help("upgrade the `squall` crate").into());
-        }
-        Ok(serde_json::from_str(&text).map_err(|error| unreadable(&error))?)
+        let text = fs::read_to_string(path).map_err(|error| unreadable(&error, None))?;
+        Ok(squall_stored::read_case(&text).map_err(|error| unreadable(&error, error.help()))?)
     }
 
     /// Returns the test for the saved value of `strategy`, with only the saved faults, operations and seed.

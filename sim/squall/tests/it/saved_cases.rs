@@ -155,7 +155,7 @@ fn unusable_saved_case_is_an_error_that_names_its_file() {
         case.to_string()
     };
     for (text, wanted) in [
-        (json!({"format": FORMAT + 1, "other": 1}).to_string(), ["has format", "upgrade"]),
+        (json!({"format": FORMAT + 1, "other": 1}).to_string(), ["a newer release", "upgrade"]),
         ("<<<<<<< HEAD".to_owned(), ["cannot read", "delete it"]),
         (with("/faults/0/at", json!("soon")), ["cannot read", "delete it"]),
         (with("/faults/0/step", json!("explode: api")), ["explode", "delete it"]),

@@ -1,13 +1,13 @@
 //! Compares the failures of experiments with the saved findings, and saves the new ones.
 
+use squall_finding::SavedRun;
 use squall_record::sweep::{FailureCounts, FindingStatus, TrackedFinding};
 use squall_record::{Replay, RunRecord, Selection, Verdict};
 
 use super::ExperimentSettings;
 use super::runs::PooledRuns;
 use super::search::{Failure, Job, Run, Runs, Search};
-use crate::finding::{self, SavedRun};
-use crate::{Executor, Stop, SweepScenario, add_traces};
+use crate::{Executor, Stop, SweepScenario, add_traces, finding};
 
 /// Returns the rows of the saved findings before any run.
 pub(super) fn untried(source: &SweepScenario) -> Vec<TrackedFinding> {
@@ -31,15 +31,14 @@ pub(super) fn try_saved(
     let source = runs.source;
     let settings = runs.settings;
     for (index, (file, row)) in source.testbed.findings().iter().zip(rows).enumerate() {
-        let has_occurred =
-            search.failures.iter().any(|it| file.id.matches(&it.id, &it.run.record.summary));
+        let has_occurred = search.failures.iter().any(|it| file.is(&it.id, source.testbed.base()));
         let has_ended = !settings.keeps_going && !search.failures.is_empty();
         if has_occurred || has_ended || row.status == FindingStatus::Known {
             continue;
         }
 
         let seed = file.scenario.seed.unwrap_or(settings.seed);
-        let names = finding::experiments(file, source);
+        let names = file.experiments(source.testbed.base());
         let job = names.map_or(Job::File(index), |names| Job::Series(names, seed));
         if let Err(error) = job.plan(source) {
             row.reason = Some(format!("cannot run: {}", error.lines().next().unwrap_or_default()));
@@ -53,7 +52,7 @@ pub(super) fn try_saved(
                 (row.status, Some("has only a failure that another file accepts".to_owned()))
             }
             (Verdict::Passed, _)
-                if matches!(job, Job::Series(..)) && finding::is_stale(file, source) =>
+                if matches!(job, Job::Series(..)) && source.source().change(file).is_some() =>
             {
                 (
                     row.status,
@@ -66,7 +65,7 @@ pub(super) fn try_saved(
             (Verdict::Passed, _) => {
                 (row.status, Some("no longer fails; `squall sweep` can verify the fix".to_owned()))
             }
-            (_, Some(id)) if file.id.is_similar(id, summary) => (FindingStatus::Ongoing, None),
+            (_, Some(id)) if file.id.is_similar(id) => (FindingStatus::Ongoing, None),
             (_, Some(_)) => (row.status, Some("now fails in another way".to_owned())),
             (_, None) => (row.status, Some("is now inconclusive".to_owned())),
         };
@@ -100,9 +99,8 @@ pub(super) fn save(
         if !is_complete && record.summary.experiments.len() > 1 {
             return Err("the command ended before the failure was repeated".to_owned());
         }
-        finding::save_run(
-            source,
-            (&run, &record),
+        source.source().save_run(
+            (&run.plan, &record),
             Some(passed_attempts),
             (name, &replay.command("run")),
         )

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use squall_finding::FindingId;
 use squall_host::launch::chain;
 use squall_record::{Experiment, Replay, Selection};
 use squall_runner::RunOptions;
 use squall_testbed::PlannedRun;
 use squall_testbed::child::{Progress, Reporter};
-use squall_testbed::finding::FindingId;
 
 use super::ExperimentSettings;
 use super::search::{Job, Run, RunEvent, Runs};
@@ -94,13 +94,7 @@ impl Job {
         let run = match self {
             Self::Series(names, seed) => testbed.with_experiments(names.clone()).plan(Some(*seed)),
             Self::File(index) => {
-                // A fix may have changed these settings since the file copied them.
-                let mut scenario = testbed.findings()[*index].scenario.clone();
-                scenario.supplied = testbed.base().credentials();
-                let current = &testbed.base().scenario.system;
-                scenario.system.environment.clone_from(&current.environment);
-                scenario.system.images.clone_from(&current.images);
-                testbed.plan_scenario(scenario)
+                testbed.plan_scenario(testbed.findings()[*index].current_scenario(testbed.base()))
             }
         };
         run.map_err(|errors| errors.to_string())

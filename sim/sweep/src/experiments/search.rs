@@ -11,8 +11,8 @@
 mod tests;
 
 use serde::{Deserialize, Serialize};
+use squall_finding::FindingId;
 use squall_record::{Experiment, RunRecord, Signature, Summary, Verdict};
-use squall_testbed::finding::FindingId;
 
 use crate::Stop;
 
@@ -136,9 +136,9 @@ impl Search {
     }
 
     /// Returns true if a run has a failure that is similar to an earlier one.
-    pub(super) fn is_repeated(&self, Run { record, id, .. }: &Run) -> bool {
+    pub(super) fn is_repeated(&self, Run { id, .. }: &Run) -> bool {
         let mut earlier = self.failures.iter();
-        id.as_ref().is_some_and(|id| earlier.any(|it| it.id.is_similar(id, &record.summary)))
+        id.as_ref().is_some_and(|id| earlier.any(|it| it.id.is_similar(id)))
     }
 }
 
@@ -149,7 +149,6 @@ impl Failure {
         let Job::Series(_, seed) = self.run.job else { return Ok(()) };
         let mut ran = self.run.record.summary.experiments.clone();
         ran.sort_by_key(|it| it.verdict != Verdict::Failed);
-        let signature = Signature::all(&self.run.record.summary).into_iter().next();
 
         for experiment in ran.iter().filter(|_| ran.len() > 1) {
             for passed_attempts in 0..=u32::from(experiment.verdict == Verdict::Failed) {
@@ -158,10 +157,9 @@ impl Failure {
                     seed.wrapping_add(passed_attempts.into()),
                 );
                 let Some(run) = runs.get(&job, later)? else { continue };
-                let first = Signature::all(&run.record.summary).into_iter().next();
-                let is_same =
-                    first.zip(signature.as_ref()).is_some_and(|(it, own)| it.matches(own));
-                if let Some(id) = run.id.clone().filter(|_| is_same) {
+                if let Some(id) =
+                    run.id.clone().filter(|it| it.signature.matches(&self.id.signature))
+                {
                     *self = Self { run, id, passed_attempts };
                     return Ok(());
                 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_check::verdict::is_listed_only_on_failure;
+use squall_finding::find_gaps;
 use squall_record::sweep::SweepOutcome;
 use squall_record::{FailedCheck, Signature, Verdict};
 use squall_testbed::child::ChildOutcome;
 
 use super::Finding;
-use super::gaps::find_gaps;
 use crate::ChildRunResult;
 
 /// The result that the child process of a trial returns.
@@ -75,7 +75,7 @@ impl TrialTally {
         // While the rate is measured, every gap becomes a known one.
         let has_known_gaps = !verifies
             || finding.before().failed == 0
-            || run.gaps.iter().all(|it| finding.file.saved.gaps.contains(it));
+            || run.gaps.iter().all(|it| finding.file.saved.allows_gap(it));
         self.gaps.extend(run.gaps.iter().cloned());
         if run.has_failure(finding) {
             self.failed += 1;

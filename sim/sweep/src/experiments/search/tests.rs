@@ -48,7 +48,10 @@ impl Runs for FakeRuns<'_> {
         {
             return Ok(RunEvent::Passed(next.clone()));
         }
-        let id = failure.map(|signature| FindingId { signature, faults: Default::default() });
+        let id = failure.map(|text| FindingId {
+            signature: Signature::parse(&text),
+            faults: Default::default(),
+        });
         Ok(RunEvent::Ended(Some(Box::new(Run { job: job.clone(), record, id }))))
     }
 

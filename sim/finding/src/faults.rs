@@ -21,12 +21,12 @@ pub struct FaultTarget {
 }
 
 /// Returns the faults of a scenario that has the system of `plan`.
-pub(super) fn of(scenario: &Scenario, plan: &ScenarioPlan) -> BTreeSet<FaultTarget> {
+pub(crate) fn of(scenario: &Scenario, plan: &ScenarioPlan) -> BTreeSet<FaultTarget> {
     scenario.steps().flat_map(split).filter_map(|step| of_step(&step, plan)).collect()
 }
 
 /// Returns the faults of a failed run. If an experiment failed, omits those of the other experiments.
-pub(super) fn of_failure(plan: &ScenarioPlan, summary: &Summary) -> BTreeSet<FaultTarget> {
+pub(crate) fn of_failure(plan: &ScenarioPlan, summary: &Summary) -> BTreeSet<FaultTarget> {
     match summary.experiments.last().filter(|it| it.verdict == Verdict::Failed) {
         Some(last) => of_experiment(&plan.scenario, &last.name, plan),
         // It failed during startup.
@@ -38,7 +38,7 @@ pub(super) fn of_failure(plan: &ScenarioPlan, summary: &Summary) -> BTreeSet<Fau
 }
 
 /// Like [`of`], without the other experiments.
-pub(super) fn of_experiment(
+pub(crate) fn of_experiment(
     scenario: &Scenario,
     name: &str,
     plan: &ScenarioPlan,
@@ -49,7 +49,7 @@ pub(super) fn of_experiment(
 }
 
 /// Removes these faults from a scenario.
-pub(super) fn remove(scenario: &mut Scenario, faults: &BTreeSet<FaultTarget>, plan: &ScenarioPlan) {
+pub(crate) fn remove(scenario: &mut Scenario, faults: &BTreeSet<FaultTarget>, plan: &ScenarioPlan) {
     let remains = |step: &ScenarioStep| of_step(step, plan).is_none_or(|it| !faults.contains(&it));
     for phase in &mut scenario.phases {
         for step in std::mem::take(&mut phase.steps) {

@@ -7,12 +7,12 @@ use squall_scenario::ScenarioPlan;
 
 /// Returns the gaps of a trial of the finding with this signature. The texts are stable, because findings
 /// store them.
-pub(super) fn find_gaps(
+pub fn find_gaps(
     plan: &ScenarioPlan,
-    signature: &str,
+    signature: &Signature,
     record: &RunRecord,
 ) -> BTreeSet<String> {
-    let is_own = |check: &str| Signature::is_name_of_check(signature, check);
+    let is_own = |check: &str| signature.is_of(check);
     let summary = &record.summary;
     let mut gaps = BTreeSet::new();
     for container in &plan.outline.containers {

@@ -3,21 +3,33 @@
 use std::collections::BTreeSet;
 
 use squall_check::verdict::is_listed_only_on_failure;
-use squall_record::{AcceptedFailure, FailedCheck, Signature, Summary, Verdict};
+use squall_record::{AcceptedFailure, FailedCheck, RunRecord, Signature, Summary, Verdict};
+use squall_scenario::units::text::duration;
 use squall_scenario::{Scenario, ScenarioPlan};
 
-use super::{FindingFile, faults};
+use crate::size::Size;
+use crate::{FindingFile, faults};
+
+/// What the accepted findings mean for a run.
+#[derive(Default)]
+pub struct Acceptance {
+    pub accepted: Vec<AcceptedFailure>,
+    /// See [`Summary::exceeded`].
+    pub exceeded: Vec<AcceptedFailure>,
+}
 
 /// Returns the failed checks of a run that `findings` accept. Calls `run_control` with the run's plan
 /// without the accepted faults.
-pub(crate) fn accepted_failures<E>(
+pub fn accepted_failures<E>(
     findings: &[FindingFile],
     plan: &ScenarioPlan,
-    summary: &Summary,
+    record: &RunRecord,
     run_control: impl Fn(ScenarioPlan) -> Result<Summary, E>,
-) -> Result<Vec<AcceptedFailure>, E> {
+) -> Result<Acceptance, E> {
+    let summary = &record.summary;
+    let mut result = Acceptance::default();
     if summary.verdict != Verdict::Failed || findings.is_empty() {
-        return Ok(Vec::new());
+        return Ok(result);
     }
 
     let injected = faults::of_failure(plan, summary);
@@ -26,17 +38,24 @@ pub(crate) fn accepted_failures<E>(
     plan.secrets.mask(&mut masked);
     let signatures = Signature::all(&masked);
 
-    let mut accepted = Vec::new();
     for check in FailedCheck::from_summary(summary) {
         let own = Vec::from_iter(signatures.iter().filter(|it| it.check == check));
         let covers = |finding: &FindingFile, signature: &Signature| {
             finding.saved.accepted.is_some()
-                && signature.matches_text(&finding.id.signature)
+                && finding.id.signature.covers(signature)
                 && finding.id.faults.is_subset(&injected)
         };
         let covering = findings.iter().filter(|it| own.iter().any(|own| covers(it, own)));
         let covering = Vec::from_iter(covering);
         if own.is_empty() || !own.iter().all(|own| covering.iter().any(|it| covers(it, own))) {
+            continue;
+        }
+
+        let size = Size::of(record, &check);
+        let is_within =
+            |finding: &&FindingFile| size.is_none_or(|it| it.is_within(finding.saved.size));
+        if let Some(size) = size.filter(|_| !covering.iter().any(is_within)) {
+            result.exceeded.extend(covering.iter().map(|it| exceeded(it, &check, size)));
             continue;
         }
 
@@ -59,13 +78,27 @@ pub(crate) fn accepted_failures<E>(
             continue;
         }
 
-        accepted.extend(covering.into_iter().map(|finding| AcceptedFailure {
-            check: check.clone(),
-            file: finding.path.display().to_string(),
-            reason: finding.saved.accepted.clone().unwrap_or_default(),
+        result.accepted.extend(covering.into_iter().filter(is_within).map(|finding| {
+            AcceptedFailure {
+                check: check.clone(),
+                file: finding.path.display().to_string(),
+                reason: finding.saved.accepted.clone().unwrap_or_default(),
+            }
         }));
     }
-    Ok(accepted)
+    Ok(result)
+}
+
+/// Describes a failure that is larger than a finding accepts.
+fn exceeded(finding: &FindingFile, check: &FailedCheck, size: Size) -> AcceptedFailure {
+    let file = finding.path.display().to_string();
+    let saved = finding.saved.size.map_or("no size".to_owned(), |it| format!("`size: {it}`"));
+    let reach = duration(size.reach);
+    let reason = format!(
+        "not accepted: {} {reach} from the fault, but {file} has {saved}; to accept it, set `finding.size` to {reach} or `any`",
+        if size.is_total { "even the first write is lost," } else { "the failure reaches" },
+    );
+    AcceptedFailure { check: check.clone(), file, reason }
 }
 
 /// Returns true if a control shows that `check` fails only because of the removed faults.
@@ -76,7 +109,7 @@ fn passes(check: &FailedCheck, has_faults: bool, control: &Summary) -> bool {
         Verdict::Inconclusive if !has_faults => true,
         _ if FailedCheck::inconclusive_in(control).contains(check) => !has_faults,
         _ => {
-            is_listed_only_on_failure(&check.what)
+            is_listed_only_on_failure(&check.clone().into())
                 || FailedCheck::passed_in(control).contains(check)
         }
     };
