@@ -19,6 +19,7 @@
 //! | `reference_systems` | scenarios in `scenarios/` have their expected results |
 //! | `security` | each promise in `SECURITY.md` names a test that exists |
 //! | `simulator_errors` | a simulator error produces no verdict |
+//! | `stored` | stored formats change only with their number; saved proptest cases still run |
 //! | `tutorials` | systems modelled on common tutorials pass |
 //!
 //! Out of scope: tests of a single crate other than the engine; they are in that crate.
@@ -42,4 +43,5 @@ mod phrases;
 mod reference_systems;
 mod security;
 mod simulator_errors;
+mod stored;
 mod tutorials;

@@ -54,6 +54,7 @@ mod shrink;
 mod signatures;
 mod start_time;
 mod stats;
+mod stored;
 mod sweep;
 mod sweep_properties;
 mod templates;
