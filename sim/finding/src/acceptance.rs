@@ -46,16 +46,12 @@ pub fn accepted_failures<E>(
                 && finding.id.faults.is_subset(&injected)
         };
         let covering = findings.iter().filter(|it| own.iter().any(|own| covers(it, own)));
-        let covering = Vec::from_iter(covering);
+        let size = covering.clone().next().and_then(|_| Size::of(record, &check));
+        let (covering, too_small): (Vec<_>, Vec<_>) =
+            covering.partition(|finding| size.is_none_or(|it| it.is_within(finding.saved.size)));
+        let too_small = too_small.into_iter().filter_map(|it| Some(exceeded(it, &check, size?)));
         if own.is_empty() || !own.iter().all(|own| covering.iter().any(|it| covers(it, own))) {
-            continue;
-        }
-
-        let size = Size::of(record, &check);
-        let is_within =
-            |finding: &&FindingFile| size.is_none_or(|it| it.is_within(finding.saved.size));
-        if let Some(size) = size.filter(|_| !covering.iter().any(is_within)) {
-            result.exceeded.extend(covering.iter().map(|it| exceeded(it, &check, size)));
+            result.exceeded.extend(too_small);
             continue;
         }
 
@@ -75,15 +71,14 @@ pub fn accepted_failures<E>(
                 && passes(&check, has_faults, &control)
         };
         if !is_accepted {
+            result.exceeded.extend(too_small);
             continue;
         }
 
-        result.accepted.extend(covering.into_iter().filter(is_within).map(|finding| {
-            AcceptedFailure {
-                check: check.clone(),
-                file: finding.path.display().to_string(),
-                reason: finding.saved.accepted.clone().unwrap_or_default(),
-            }
+        result.accepted.extend(covering.into_iter().map(|finding| AcceptedFailure {
+            check: check.clone(),
+            file: finding.path.display().to_string(),
+            reason: finding.saved.accepted.clone().unwrap_or_default(),
         }));
     }
     Ok(result)
@@ -95,7 +90,7 @@ fn exceeded(finding: &FindingFile, check: &FailedCheck, size: Size) -> AcceptedF
     let saved = finding.saved.size.map_or("no size".to_owned(), |it| format!("`size: {it}`"));
     let reach = duration(size.reach);
     let reason = format!(
-        "not accepted: {} {reach} from the fault, but {file} has {saved}; to accept it, set `finding.size` to {reach} or `any`",
+        "not accepted: {} {reach} from the fault, but the finding has {saved}\nto accept it, set `size` to {reach} or `any` in {file}",
         if size.is_total { "even the first write is lost," } else { "the failure reaches" },
     );
     AcceptedFailure { check: check.clone(), file, reason }

@@ -110,8 +110,8 @@ impl Source<'_> {
         Ok(SavedRun { path, is_new: true, has_same_run })
     }
 
-    /// Sets the `finding` key of a file, and leaves the rest of its text unchanged. The error is a message for the
-    /// user.
+    /// Sets the `finding` key of a file, and `system` if a migration has changed it. The rest of the text remains.
+    /// The error is a message for the user.
     pub fn update(&self, file: &mut FindingFile, saved: SavedFinding) -> Result<(), String> {
         let scenario = Scenario { finding: Some(saved.clone()), ..file.scenario.clone() };
         let expected = write(&scenario, "");
@@ -124,21 +124,18 @@ impl Source<'_> {
             let edited = replace_key(&text, &expected, "finding");
             // The new format number ends the migration of this key.
             let migrated = edited.as_ref().and_then(|text| replace_key(text, &expected, "system"));
+            let edited = edited.into_iter().chain(migrated).find(is_expected);
             let why =
-                "its `finding` key has comments or blank lines, or the file has another layout";
-            replace(
-                &file.path,
-                &edited
-                    .into_iter()
-                    .chain(migrated)
-                    .find(is_expected)
-                    .ok_or(io::Error::other(why))?,
-            )
+                "`finding` or `system` has comments or blank lines, or the file has another layout";
+            replace(&file.path, &edited.ok_or(io::Error::other(why))?)
         });
         result.map_err(|why| {
             let key = self.plan.secrets.masked(&serde_json::to_string(&saved).unwrap_or_default());
             let path = file.path.display();
-            format!("{path}: cannot update the file: {why}\n  help: set `finding: {key}` in it")
+            format!(
+                "{path}: cannot update the file: {why}\n  help: set `finding: {key}` in it. If it is from an earlier \
+                 release, also apply the changelog's upgrade steps to it"
+            )
         })?;
         (file.scenario, file.saved) = (scenario, saved);
         Ok(())

@@ -116,7 +116,7 @@ fn oldest_lost_increment(record: &RunRecord, low: &RequestRecord) -> Option<usiz
     lost.last().map(|(index, ..)| index)
 }
 
-/// Returns true if the oldest lost write is the first that was acknowledged.
+/// Returns true if the oldest lost write is the first of its client, and no other client wrote much earlier.
 fn has_lost_first_write(record: &RunRecord, result: &Invariant) -> bool {
     let oldest = oldest_lost_write(record, result);
     let Some([earlier @ .., oldest]) = oldest.and_then(|index| record.requests.get(..=index))
@@ -124,9 +124,10 @@ fn has_lost_first_write(record: &RunRecord, result: &Invariant) -> bool {
         return false;
     };
     let function = |request: &RequestRecord| request.operation.as_ref().map(|it| it.f.clone());
-    !earlier
-        .iter()
-        .any(|it| it.is_ok() && it.client == oldest.client && function(it) == function(oldest))
+    let mut writes = earlier.iter().filter(|it| it.is_ok() && function(it) == function(oldest));
+    let age =
+        |write: &RequestRecord| Duration::from_micros(oldest.sent_us.saturating_sub(write.sent_us));
+    writes.all(|it| it.client != oldest.client && age(it) < BOUND_MIN)
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ impl Summary {
     /// Returns what follows the verdict in reports: the accepted failures, those that are too large, and
     /// [`Self::exits`].
     pub fn verdict_notes(&self) -> Vec<String> {
-        let exceeded = self.exceeded.iter().map(|it| it.reason.clone());
+        let exceeded = self.exceeded.iter().flat_map(|it| it.reason.lines().map(str::to_owned));
         let accepted = self.accepted.iter().map(ToString::to_string);
         accepted.chain(exceeded).chain(self.exits.iter().cloned()).collect()
     }

@@ -52,7 +52,8 @@ pub struct Summary {
     /// The failed checks that saved findings accept. The other fields omit their results.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<AcceptedFailure>,
-    /// The failed checks that saved findings would accept if they were smaller. `reason` states both sizes.
+    /// The failed checks that saved findings would accept if they were smaller. `reason` has one line with both
+    /// sizes, and one with the remedy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exceeded: Vec<AcceptedFailure>,
     /// Properties that this run did not satisfy or did not reach. They do not affect its verdict.

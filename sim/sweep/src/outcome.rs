@@ -158,7 +158,7 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
         let is_own =
             |check: &FailedCheck| one.signature.as_ref().is_some_and(|it| it.check == *check);
         if let Some(exceeded) = summary.exceeded.iter().find(|it| is_own(&it.check)) {
-            one.text = format!("{}; {}", exceeded.reason, one.text);
+            one.text = format!("{}; {}", exceeded.reason.replace('\n', "; "), one.text);
         }
     }
     let order = Signature::all(summary);

@@ -252,9 +252,19 @@ fn acceptance_covers_only_a_failure_of_about_the_saved_size() {
     edit(&project, "nginx.conf", "fail_timeout=1s", "fail_timeout=7s");
     for line in ["run s.yaml", "sweep s.yaml --seeds 0..1"] {
         let text = unwrapped(&run(&project, line, 1));
-        assert_contains(&text, &["not accepted: the failure reaches", "s-power.yaml has `size: "]);
+        assert_contains(
+            &text,
+            &["not accepted: the failure reaches", "has `size: ", &format!("`any` in {POWER}")],
+        );
     }
     let size = read(&project, POWER).lines().find(|it| it.contains("size:")).unwrap().to_owned();
+    // The size of another fault's finding does not apply.
+    let other =
+        read(&project, POWER).replace(&size, "  size: any").replace("kill: api", "pause: spare");
+    write(&project, "squall/findings/other.yaml", &other);
+    set_steps(&project, "{at: 1s, kill: api, for: 1s}, {at: 1s, pause: spare, for: 100ms}");
+    assert_contains(&run(&project, "run s.yaml", 1), &["not accepted"]);
+
     // A size that cannot be saved would grow with the failure.
     edit(&project, POWER, &size, "  # no size");
     assert_contains(&unwrapped(&run(&project, "run s.yaml", 1)), &["cannot update", "has no size"]);
@@ -355,7 +365,7 @@ fn no_command_replaces_a_saved_scenario() {
     edit(&project, POWER, "failed: 10", "failed: 1 # too few");
     let edited = read(&project, POWER);
     let output = expect_status(&project, "sweep s.yaml --seeds 0..1 --shrink", 1);
-    assert_contains(&err(&output), &["key has comments", "\"failed\":10"]);
+    assert_contains(&err(&output), &["has comments", "\"failed\":10"]);
     expect_error(&project, &format!("shrink {POWER} --output {POWER}"), &["--force"]);
     assert_eq!(count_findings(&project), 1);
 

@@ -41,6 +41,20 @@ fn size_of_a_loss_is_the_distance_of_the_farthest_write_from_the_fault() {
 }
 
 #[test]
+fn loss_is_not_total_if_the_earlier_writes_of_another_client_remain() {
+    for (first, expected) in [(1, None), (5, Some(5_500))] {
+        let mut record = record(&[]);
+        record.requests[..first].iter_mut().for_each(|it| it.client = "other".into());
+        let writes = Vec::from_iter(first..=10);
+        let lost = Anomaly { kind: AnomalyKind::Lost, class: String::new(), count: 1, writes };
+        assert_eq!(
+            size_ms(record, Invariant { anomalies: vec![lost], ..Invariant::default() }),
+            expected
+        );
+    }
+}
+
+#[test]
 fn low_counter_has_lost_the_last_increments_before_the_fault() {
     for (value, expected) in [(18, Some(500)), (14, Some(4_500)), (8, None)] {
         let mut record = record(&[]);

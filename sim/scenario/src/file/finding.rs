@@ -31,7 +31,7 @@ pub struct SavedFinding {
     #[schemars(with = "String")]
     pub signature: Signature,
     /// Longest time between a fault and a write or request that the failure affected, or `any`. `accepted` covers
-    /// twice this time, and at least 2s. Default: measured when it is first needed.
+    /// twice this time, and at least 2s, but only this time if all writes are lost. Default: measured when it is first needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<FailureSize>,
     /// Number of measured runs that had this failure. Default: not measured.
