@@ -34,6 +34,7 @@ mod docs;
 mod engine;
 mod etcd_watch;
 mod fuzz;
+mod imports;
 #[cfg(debug_assertions)] // Release builds contain no injected bugs.
 mod injected_bugs;
 mod invariants;

@@ -6,6 +6,7 @@
 //! | `platforms` | runs a scenario in the simulation and on a real platform |
 //! | `records` | compares two recorded runs, and writes the HTML comparison |
 //! | `runs` | runs several plans with the same seeds |
+//! | `versions` | opens a project with two versions of one of its files |
 //! | `print` | output of `--configs` |
 //!
 //! Out of scope: finding the differences ([`squall_report::comparison`]).
@@ -15,22 +16,22 @@ mod platforms;
 mod print;
 mod records;
 mod runs;
+mod versions;
 
 use squall_report::comparison::VersionDifferences;
 use squall_report::metrics::MetricTolerance;
 use squall_report::page::NamedRun;
 use squall_scenario::Scenario;
-use squall_testbed::{ScenarioVersion, open_versions};
 use squall_view::output::OutputFormat;
 
 use crate::context::Context;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, reject_input, simulator_error,
 };
-use crate::record::reject_as_scenario;
 use crate::text_stdout::TextStdout;
 use crate::{files, origin, output};
 use args::{CompareArgs, CompareFormat};
+use versions::ScenarioVersion;
 
 /// Runs `squall compare`.
 pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
@@ -56,16 +57,9 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
         })?;
         comparison.is_match()
     } else {
-        reject_as_scenario(&args.file).map_err(reject_input)?;
-        let paths = [&*args.configs[0], &*args.configs[1]];
-        let versions = open_versions(
-            &args.file,
-            &args.selection,
-            paths,
-            &context.programs,
-            context.frontend.clone(),
-        )
-        .map_err(context.reject(&args.file))?;
+        let request = context.request(&args.file, &args.selection).map_err(reject_input)?;
+        let versions = versions::open(request, [&args.configs[0], &args.configs[1]]);
+        let versions = versions.map_err(context.reject(&args.file))?;
 
         let plans = versions.each_ref();
         let plans = plans.map(|version| (&*version.name, &version.testbed));

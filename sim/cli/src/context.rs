@@ -11,7 +11,9 @@ use squall_record::{Invocation, Selection, option_words};
 use squall_scenario::ProgramRegistry;
 use squall_scenario::file::relocate;
 use squall_sweep::{Executor, Stop};
-use squall_testbed::{Frontend, OpenError, PlannedRun, Project, Testbed};
+use squall_testbed::{
+    Findings, Frontend, OpenError, PlannedRun, Project, Request, Source, Target, Testbed,
+};
 
 use crate::args::SelectedRun;
 use crate::excerpt::reject_project;
@@ -53,38 +55,44 @@ impl Context {
         self.frontend.deadline().is_some_and(|end| Instant::now() >= end)
     }
 
+    /// Returns the request to simulate a file, with its findings.
+    pub(crate) fn request(
+        &self,
+        file: &Path,
+        selection: &Selection,
+    ) -> Result<Request, Diagnostics> {
+        reject_as_scenario(file)?;
+        let source = Source::File(file.to_owned());
+        let findings = Findings { source: file.to_owned(), only: self.recorded_findings.clone() };
+        Ok(Request {
+            findings: Some(findings),
+            ..Request::new(source, selection.clone(), self.programs.clone(), self.frontend.clone())
+        })
+    }
+
     pub(crate) fn project(
         &self,
         file: &Path,
         selection: &Selection,
     ) -> Result<Project, Diagnostics> {
-        reject_as_scenario(file)?;
-        let project = Project::read(file, selection, &self.programs, self.frontend.clone())?;
-        let project = project.with_findings(file, selection)?;
-        Ok(match &self.recorded_findings {
-            Some(files) => project.retain_findings(files),
-            None => project,
-        })
+        Project::read(self.request(file, selection)?)
     }
 
-    pub(crate) fn simulated(
+    pub(crate) fn open(
         &self,
         file: &Path,
         selection: &Selection,
+        target: Target,
     ) -> Result<Testbed, OpenError> {
-        Testbed::open(self.project(file, selection)?)
-    }
-
-    pub(crate) fn real(&self, file: &Path, selection: &Selection) -> Result<Testbed, OpenError> {
-        reject_as_scenario(file).map_err(Diagnostics::from)?;
-        Testbed::open_real(file, selection, &self.programs, self.frontend.clone())
+        Testbed::open(Project::read(Request { target, ..self.request(file, selection)? })?)
     }
 
     /// Opens the testbed of a simulated run, and plans the run. Prints any error.
     pub(crate) fn plan(&self, run: &mut SelectedRun) -> Result<(Testbed, PlannedRun), CommandExit> {
         let file = &run.file.path;
         run.file.note.iter().for_each(print_stderr);
-        let testbed = self.simulated(file, &run.selection).map_err(self.reject(file))?;
+        let testbed = self.open(file, &run.selection, Target::Simulation);
+        let testbed = testbed.map_err(self.reject(file))?;
         let testbed = crate::replay::select_experiments(run, testbed);
         let planned = testbed.plan(run.seed).map_err(reject_input)?;
         Ok((testbed, planned))

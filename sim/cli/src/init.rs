@@ -10,7 +10,7 @@ use squall_scenario::file::is_scenario;
 use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_testbed::DefaultScenario;
+use squall_testbed::{OpenError, Project, Request, Target, Testbed};
 
 use crate::context::Context;
 use crate::excerpt::reject_project;
@@ -136,19 +136,23 @@ fn default_scenario(
     target: &Path,
     context: &Context,
 ) -> Result<(ScenarioText, CommandExit), CommandExit> {
-    let project =
-        context.project(file, &args.selection).map_err(reject_project(file, &context.programs))?;
-    let plan = project.base();
-    if !plan.scenario.is_generated() {
+    let read = |request| Project::read(Request { findings: None, ..request });
+    let project = context.request(file, &args.selection).and_then(read);
+    let project = project.map_err(reject_project(file, &context.programs))?;
+    let plan = &project.base().clone();
+    if !plan.scenario.is_starter {
         let file = file.display();
         return Err(bad_input(format_args!(
             "{file} is already a scenario\n  help: name a Compose file or Kubernetes manifests, or select a run with `--seed N`"
         )));
     }
-    let found = DefaultScenario::discover_for_editing(&project).map_err(context.reject(file))?;
-    let (default, error) = found.unzip();
-    let exit = error.flatten().map_or(CommandExit::Passed, context.reject(file));
-    let mut scenario = project.final_scenario(default.as_ref()).map_err(context.reject(file))?;
+    let (mut scenario, exit) = match Testbed::open(project) {
+        Ok(testbed) => (Scenario::clone(&testbed.base().scenario), CommandExit::Passed),
+        Err(OpenError::NoWorkingRequest(run)) => {
+            (run.scenario.clone(), context.reject(file)(OpenError::NoWorkingRequest(run)))
+        }
+        Err(error) => return Err(context.reject(file)(error)),
+    };
     // A fixed start time would be wrong after a certificate is renewed.
     scenario.system.start_time = None;
     relocate::relocate(&mut scenario, file, target);
@@ -168,7 +172,8 @@ fn scenario_of_run(
     target: &Path,
     context: &Context,
 ) -> Result<ScenarioText, CommandExit> {
-    let testbed = context.simulated(file, &args.selection).map_err(context.reject(file))?;
+    let testbed = context.open(file, &args.selection, Target::Simulation);
+    let testbed = testbed.map_err(context.reject(file))?;
     let run = testbed.plan(args.seed).map_err(reject_input)?;
     testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
     let mut scenario = Scenario::clone(&run.plan.scenario);

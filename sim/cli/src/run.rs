@@ -14,13 +14,12 @@ use squall_record::{PlatformKind, Replay, RunRecord, Selection, Verdict};
 use squall_report::json;
 use squall_report::text::Verbosity;
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_testbed::{OpenError, RequestHint, Testbed};
+use squall_testbed::{NoWorkingRequest, OpenError, RequestHint, Target, Testbed};
 use squall_view::output::OutputFormat;
 
 use crate::args::RunArgs;
 use crate::context::Context;
 use crate::determinism::SecondRun;
-use crate::excerpt::reject_project;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
     simulator_error,
@@ -41,14 +40,8 @@ pub(crate) fn run(args: &mut RunArgs, context: &Context) -> CommandResult {
     if let Some(trace) = &args.trace {
         files::check(trace, OutputFormat::TRACE)?;
     }
-    let mut base = None;
-    let testbed = match args.on {
-        PlatformKind::Simulation => {
-            let project = context.project(file, &args.run.selection);
-            let project = project.map_err(reject_project(file, &context.programs))?;
-            base = project.needs_discovery().then(|| project.base().clone());
-            Testbed::open(project)
-        }
+    let target = match args.on {
+        PlatformKind::Simulation => Target::Simulation,
         _ if args.execution.max_time.is_some() => {
             return Err(bad_input("`--max-time` requires the simulation"));
         }
@@ -56,12 +49,10 @@ pub(crate) fn run(args: &mut RunArgs, context: &Context) -> CommandResult {
             let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
-        PlatformKind::Docker | PlatformKind::Kubernetes => context.real(file, &args.run.selection),
+        PlatformKind::Docker | PlatformKind::Kubernetes => Target::Real,
     };
-    let testbed = match testbed {
-        Err(OpenError::NoWorkingRequest(record)) => {
-            return report_discovery_run(args, context, *record, base.as_ref());
-        }
+    let testbed = match context.open(file, &args.run.selection, target) {
+        Err(OpenError::NoWorkingRequest(run)) => return report_discovery_run(args, context, *run),
         testbed => testbed.map_err(context.reject(file))?,
     };
     let testbed = replay::select_experiments(&mut args.run, testbed);
@@ -97,20 +88,19 @@ fn print_plan_notes(args: &RunArgs, testbed: &Testbed, plan: &ScenarioPlan) {
     for warning in system_warnings.iter().chain(&plan.warnings) {
         output.print_note(format_args!("warning: {warning}"));
     }
-    let is_generated = plan.scenario.is_generated();
     if args.run.selection.explore {
         testbed.notes().iter().for_each(|note| output.print_note(format_args!("note: {note}")));
     } else if testbed.has_budget() && args.run.selection.call_fault.is_none() {
         // Default phases have no line in the file.
         let mut phases = plan.scenario.phases.iter();
         let has_key = phases.any(|phase| phase.explore.is_some() && phase.name.line > 0);
-        output.print_note(if is_generated || !has_key {
-            "note: this run has no generated faults; add `--explore` to generate some"
-        } else {
+        output.print_note(if has_key {
             "note: `explore` in this file has no effect without `--explore`"
+        } else {
+            "note: this run has no generated faults; add `--explore` to generate some"
         });
     }
-    if is_generated && plan.scenario.clients.is_empty() && !plan.provides_sdk() {
+    if plan.rules().lacks_workload {
         output.print_note(
             "note: no service publishes a port for HTTP, so only the containers' exits are checked; \
              run your tests with `--test 'SERVICE: COMMAND'`",
@@ -200,23 +190,18 @@ fn init_command(replay: &Replay) -> String {
     Replay { selection, seed: None, ..replay.clone() }.command("init")
 }
 
-/// Reports and checks a discovery run in which no request worked, in place of the scenario's run. `plan` is
-/// set in the simulation.
+/// Reports and checks a discovery run in which no request worked, in place of the scenario's run.
 fn report_discovery_run(
     args: &RunArgs,
     context: &Context,
-    mut record: RunRecord,
-    plan: Option<&ScenarioPlan>,
+    NoWorkingRequest { mut record, plan, .. }: NoWorkingRequest,
 ) -> CommandResult {
     let mut replay = args.run.replay(&context.invocation, args.run.seed);
-    // Discovery was simulated, so the project can be read for the simulation.
-    let read =
-        || context.project(&args.run.file.path, &args.run.selection).map(|it| it.base().clone());
-    let planned = plan.cloned().map_or_else(read, Ok).map_err(reject_input)?;
-    planned.secrets.mask(&mut replay.selection);
+    plan.secrets.mask(&mut replay.selection);
     let init = init_command(&replay);
-    record.origin.fingerprint =
-        plan.map(|it| replay::check_fingerprint(args, it)).unwrap_or_default();
+    if args.on == PlatformKind::Simulation {
+        record.origin.fingerprint = replay::check_fingerprint(args, &plan);
+    }
     record.origin.build = Some(origin::build_info());
     if args.trace.is_some() {
         args.output.print_note("note: `--trace` does not record the events of a discovery run");
@@ -230,7 +215,7 @@ fn report_discovery_run(
         Format::Text => args.output.report().record(&record),
     };
     if let Some(names) = &args.logs {
-        LogFilter::new(names, &planned).map_err(reject_input)?.print(&record.log);
+        LogFilter::new(names, &plan).map_err(reject_input)?.print(&record.log);
     }
 
     let mut help = "help: no fault was injected; `--logs` prints all logs".to_owned();

@@ -39,7 +39,7 @@ use squall_sweep::cluster::{ClusterPool, ClusterSweep, ImageTable};
 use squall_sweep::seeds::{self, SeedPool};
 use squall_sweep::{Executor, Pool, ReplaySample, Stop, SweepGrid, SweepScenario, repeat};
 use squall_testbed::fingerprint::{self, Fingerprint};
-use squall_testbed::{OpenError, Testbed};
+use squall_testbed::{OpenError, Target, Testbed};
 use squall_view::output::{OutputFormat, mark_as_output};
 
 use crate::context::Context;
@@ -52,6 +52,7 @@ use crate::text_stdout::TextStdout;
 use crate::{files, scenarios};
 use args::SweepArgs;
 use findings::SweepFindings;
+use table::Table;
 
 pub(crate) use merge::merge;
 
@@ -66,8 +67,8 @@ const SEEDS_SHARE_BEFORE_SHRINKING: f64 = 0.5;
 
 /// Runs `squall sweep`.
 pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
-    if let Some(format) = args.table {
-        return table::run(args, format, context);
+    if let Some(table) = Table::select(args) {
+        return table::run(args, table, context);
     }
     if let Some(images) = &args.cluster.serve {
         return cluster::serve(args, images, context);
@@ -83,7 +84,7 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let images = ImageTable::default();
     let recording = args.cluster.context.as_ref().map(|_| images.recording(&context.programs));
     let context = &recording.map_or_else(|| context.clone(), |it| context.with_programs(it));
-    let mut scenarios = open(args, context)?;
+    let mut scenarios = open(args, None, context)?;
 
     // Write results line by line, so that they survive if the sweep is killed.
     let create = |path: &PathBuf| {
@@ -147,8 +148,12 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
 }
 
 /// Opens all scenarios and prints all their errors.
-fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, CommandExit> {
-    let is_table = args.table.is_some();
+fn open(
+    args: &SweepArgs,
+    table: Option<Table>,
+    context: &Context,
+) -> Result<Vec<SweepScenario>, CommandExit> {
+    let target = if args.cluster.context.is_some() { Target::Workers } else { Target::Simulation };
     let files = find_files(args)?;
     let mut scenarios: Vec<SweepScenario> = Vec::new();
     let mut is_valid = true;
@@ -156,8 +161,10 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
     let mut rejected = Vec::new();
 
     let selected = files.into_iter().flat_map(|(path, is_named)| {
-        let all =
-            if is_table { table::selections(args, &path) } else { vec![args.selection.clone()] };
+        let all = match table {
+            Some(table) => table.selections(&args.selection, &path),
+            None => vec![args.selection.clone()],
+        };
         all.into_iter().map(move |selection| (path.clone(), is_named, selection))
     });
     for (path, is_named, selection) in selected {
@@ -169,9 +176,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             continue;
         }
 
-        let open =
-            if args.cluster.context.is_some() { Testbed::open_unchecked } else { Testbed::open };
-        let testbed = match context.project(&path, &selection).map_err(Into::into).and_then(open) {
+        let testbed = match context.open(&path, &selection, target) {
             Ok(testbed) => testbed,
             // An error without a file is in the options, and would recur for every scenario.
             Err(OpenError::Invalid(problems))
@@ -191,14 +196,14 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
 
         let plan = testbed.base();
         // A table includes expected failures.
-        if let Some(why) = exclusion_reason(args, &testbed, is_named || is_table) {
+        if let Some(why) = exclusion_reason(args, &testbed, is_named || table.is_some()) {
             let word = if is_named { "error" } else { "skipped" };
             print_stderr(format_args!("{word}: {file}: {why}"));
             is_valid &= !is_named;
             continue;
         }
 
-        print_notes(args, &file, &testbed, &mut warned);
+        print_notes(table.is_none(), &file, &testbed, &mut warned);
         let is_saved =
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();
         let fingerprint =
@@ -246,7 +251,7 @@ fn find_files(args: &SweepArgs) -> Result<Vec<(PathBuf, bool)>, CommandExit> {
 }
 
 /// Prints a scenario's notes, and those of its warnings that are not yet in `warned`.
-fn print_notes(args: &SweepArgs, file: &str, testbed: &Testbed, warned: &mut Vec<Diagnostic>) {
+fn print_notes(is_search: bool, file: &str, testbed: &Testbed, warned: &mut Vec<Diagnostic>) {
     let plan = testbed.base();
     for warning in plan.outline.warnings.iter().chain(&plan.warnings) {
         // Scenarios often share a Compose file, so print each warning once.
@@ -256,7 +261,7 @@ fn print_notes(args: &SweepArgs, file: &str, testbed: &Testbed, warned: &mut Vec
         }
     }
     testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
-    if args.table.is_none() && has_cold_start(plan) {
+    if is_search && has_cold_start(plan) {
         print_stderr(format_args!(
             "note: every run of {file} starts its guests from scratch. Set `start: warm` under `system` to do \
              that once and speed up the runs"

@@ -10,7 +10,7 @@ use clap::Parser;
 use clap::error::{ContextKind, ErrorKind};
 use squall_record::untrusted::sanitize;
 
-use crate::args::{CliArgs, CliCommand};
+use crate::args::CliArgs;
 use crate::exit::{CommandExit, print_stderr};
 use crate::scenarios;
 
@@ -38,7 +38,7 @@ pub(crate) fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, Com
             None => Err(error),
         }
     });
-    parsed.map(|args| as_demonstration(&args, &words).unwrap_or(args)).map_err(|mut error| {
+    parsed.map_err(|mut error| {
         tips::add(&mut error, &words);
         // clap returns `--help` and `--version` as errors. A failure to print them is ignored.
         match sanitize(&error.to_string()).filter(|_| error.use_stderr()) {
@@ -47,28 +47,6 @@ pub(crate) fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, Com
         }
         if error.use_stderr() { CommandExit::BadInput } else { CommandExit::Passed }
     })
-}
-
-/// Returns the arguments that run each variant once, if this is a sweep of one scenario that has a
-/// known failure and its fix, and no option selects runs or reports.
-fn as_demonstration(args: &CliArgs, words: &[OsString]) -> Option<CliArgs> {
-    let CliCommand::Sweep(sweep) = &args.command else { return None };
-    let [path] = &sweep.paths[..] else { return None };
-    let title = scenarios::title(path).filter(|it| !it.variants.is_empty())?;
-    let is_known_failure = title.base_expects_failure || title.variant_expects_failure;
-    if !is_known_failure || sweep.seeds.is_some() || sweep.selection.variant.is_some() {
-        return None;
-    }
-
-    // `--table` conflicts with the other options of a search, and with itself.
-    let mut words = words.to_vec();
-    words.insert(words.iter().position(|it| it == "sweep")? + 1, "--table".into());
-    let mut args = CliArgs::try_parse_from(words).ok()?;
-    if let CliCommand::Sweep(sweep) = &mut args.command {
-        sweep.base = title.base_expects_failure;
-        sweep.omits_table = true;
-    }
-    Some(args)
 }
 
 /// Moves the subcommand in front of options such as `-f FILE`, which Compose takes before it.

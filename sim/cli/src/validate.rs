@@ -309,12 +309,7 @@ fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics
     })?;
     // A Compose file can be valid even if its default scenario is not.
     let templates = match ScenarioPlan::open(Path::new(path), programs) {
-        Ok(plan) => describe_templates(&Project::from_plan(
-            plan,
-            &Selection::default(),
-            programs,
-            context.frontend.clone(),
-        )?),
+        Ok(_) => describe_templates(&context.project(Path::new(path), &Selection::default())?),
         Err(_) => String::new(),
     };
     Ok(FileReport {

@@ -31,6 +31,10 @@ pub enum ExampleDocument {
 }
 
 impl Examples {
+    pub fn is_empty(&self) -> bool {
+        self.requests.is_empty() && self.document.is_none() && self.tests.is_empty()
+    }
+
     /// Returns true if the system has a port that may serve HTTP.
     pub fn has_entry_points(&self, plan: &ScenarioPlan) -> bool {
         !self.tests.is_empty() || !self.entry_points(plan).is_empty()

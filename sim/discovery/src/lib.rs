@@ -18,6 +18,7 @@
 //! | `software` | recognizes datastores and proxies by their programs |
 //! | `replicas` | finds identical replicas, and the clusters among them |
 //! | `negative_control` | the result if no request needs a datastore |
+//! | `generate` | decides which scenario runs, from the results of all probes |
 //! | `scenario`, `clients`, `description` | assemble the scenario |
 //! | `experiment` | builds the phase of one experiment |
 //! | `targets` | the services that experiments target, and their callers |
@@ -36,6 +37,7 @@ mod description;
 mod entry;
 mod examples;
 mod experiment;
+mod generate;
 mod negative_control;
 mod operations;
 mod outages;
@@ -62,6 +64,7 @@ use squall_learn::DerivedWorkload;
 use squall_scenario::{ScenarioPlan, Secrets};
 
 pub use examples::{ExampleDocument, Examples};
+pub use generate::{GeneratedScenario, Goal, Probes, UpgradeProbes, generate};
 pub use run::{DiscoveryOutcome, discover};
 pub use startup_race::StartupRace;
 pub use upgrades::{TrialResults, Upgrade};
@@ -72,6 +75,8 @@ pub struct Discovery {
     /// The selected requests. The first one reaches the most services.
     requests: Vec<SelectedRequest>,
     workload: DerivedWorkload,
+    /// True if the user gave examples, which may have credentials.
+    has_examples: bool,
     /// The `Host` header of the clients in `workload`, if it differs from the URL's.
     workload_host: Option<String>,
     /// The observed dependencies, as the calling and the called service.
@@ -91,6 +96,8 @@ pub struct Discovery {
     system_startup: Duration,
     /// The further time until the selected requests worked.
     warm_up: Duration,
+    /// The further startup time that each service needs to avoid a [`StartupRace`].
+    delays: BTreeMap<String, Duration>,
     /// The time that each service took to become ready and to listen.
     startups: BTreeMap<String, Duration>,
     /// The names outside the system that each service looked up.

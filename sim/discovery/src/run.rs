@@ -123,6 +123,7 @@ pub fn discover(
         let paths = results.paths.clone();
         let mut discovery = select::select(plan, &entries, results, &state.traffic, evidence);
         unsent::add_reads(&mut discovery, plan, &examples, (&entries, &paths));
+        discovery.has_examples = !examples.is_empty();
         discovery.workload.unchecked.extend(examples.omitted);
         discovery.mask(&plan.secrets);
         discovery.system_startup = up_after;

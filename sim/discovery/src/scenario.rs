@@ -24,7 +24,7 @@ impl Discovery {
     /// # Errors
     ///
     /// Fails if a scenario cannot express one of the requests.
-    pub fn scenario(
+    pub(crate) fn scenario(
         &self,
         plan: &ScenarioPlan,
         is_simulated: bool,
@@ -42,6 +42,7 @@ impl Discovery {
         phases.extend(planner.experiments());
 
         let mut system = plan.scenario.system.clone();
+        system.startup.extend(found.delays.iter().map(|(name, it)| (name.clone(), (*it).into())));
         system.startup_timeout =
             round_up(found.system_startup * 2, SECOND).max(DEFAULT_STARTUP_TIMEOUT);
         let mut scenario = Scenario {

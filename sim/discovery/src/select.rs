@@ -85,6 +85,8 @@ pub(crate) fn select(
         write_calls: Vec::new(),
         replicas: Vec::new(),
         needs_datastores: false,
+        has_examples: false,
+        delays: BTreeMap::new(),
         withholds_writes: false,
         entry_points,
         completed_jobs: record.completed_jobs(),

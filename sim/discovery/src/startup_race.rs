@@ -47,8 +47,9 @@ impl StartupRace {
         scenario
     }
 
-    /// Reports the race in the scenario of a discovery run that avoided it.
+    /// Adds the delays and a note to the result of a discovery run that avoided the race.
     pub fn report(&self, discovery: &mut Discovery) {
+        discovery.delays.extend(self.services.iter().map(|service| (service.clone(), DELAY)));
         let services = Vec::from_iter(self.services.iter().map(String::as_str)).join(", ");
         discovery.notes.push(format!(
             "Startup race: {services} failed to connect to a dependency and did not retry, so Squall delays the start by {} s.",

@@ -39,7 +39,7 @@ const NODE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The upgrade from an old version to the project's current files.
 pub struct Upgrade<'a> {
-    /// The plan of [`Self::minimal_scenario`].
+    /// The plan of [`Self::preparation`].
     pub plan: &'a ScenarioPlan,
     /// What discovery has found in the old version. It is empty if the user wrote the scenario.
     pub found: &'a Discovery,
@@ -58,9 +58,10 @@ pub struct TrialResults {
 }
 
 impl Upgrade<'_> {
-    /// Returns a scenario that upgrades once. It keeps the phases before the first experiment or fault, which may load data.
-    pub fn minimal_scenario(scenario: &Scenario) -> Scenario {
-        let mut scenario = scenario.clone();
+    /// Returns the part of a scenario that precedes the upgrade: the phases before its first experiment or fault, which may
+    /// load data. Its plan has both versions.
+    pub fn preparation(mut scenario: Scenario) -> Scenario {
+        scenario.next_version = Some(CURRENT_VERSION.to_owned());
         scenario.allow_ineffective_faults = true;
         scenario.expected_failures.clear();
         scenario.allow_failure = None;
@@ -83,24 +84,13 @@ impl Upgrade<'_> {
                 ScenarioPhase::new("warm-up before the upgrade", PhaseLength::For(WARM_UP));
             scenario.phases.push(ScenarioPhase { load, ..warm_up });
         }
-
-        let phase = experiment("upgrade", PhaseLength::For(SECOND));
-        scenario.phases.push(ScenarioPhase {
-            steps: vec![apply(Duration::ZERO, CURRENT_VERSION, &[])],
-            ..phase
-        });
         scenario
     }
 
-    /// Returns [`Self::minimal_scenario`] in the opposite direction: it starts in the new version.
-    pub fn new_version(minimal: &Scenario) -> Scenario {
-        let mut scenario = minimal.clone();
-        let from =
-            scenario.system.version.replace(CURRENT_VERSION.to_owned().into()).unwrap_or_default();
-        if let Some(last) = scenario.phases.last_mut() {
-            last.steps = vec![apply(Duration::ZERO, &from, &[])];
-        }
-        scenario
+    /// Returns [`Self::preparation`] in the opposite direction: it starts in the new version.
+    pub fn new_version(mut preparation: Scenario) -> Scenario {
+        let old = preparation.system.version.replace(CURRENT_VERSION.to_owned().into());
+        Scenario { next_version: old.map(|it| it.value), ..preparation }
     }
 
     /// Returns the plan that sends the discovered requests to a new installation. `new` is the plan of [`Self::new_version`].
@@ -126,7 +116,7 @@ impl Upgrade<'_> {
     }
 
     /// Adds an upgrade to the first phase with generated faults. On Compose, it upgrades one service at a time.
-    pub fn add_to_exploration(&self, scenario: &mut Scenario, new: &TrialResults) {
+    pub(crate) fn add_to_exploration(&self, scenario: &mut Scenario, new: &TrialResults) {
         let note = remove_failed_clients(scenario, &mut self.found.clone(), new);
         add_notes(scenario, note);
 
@@ -153,8 +143,8 @@ impl Upgrade<'_> {
     }
 
     /// Returns the scenario with the experiments, given the results of the trials of both versions.
-    pub fn scenario(&self, old: &TrialResults, new: &TrialResults) -> Scenario {
-        let mut scenario = Scenario::clone(&self.plan.scenario);
+    pub(crate) fn scenario(&self, old: &TrialResults, new: &TrialResults) -> Scenario {
+        let mut scenario = Scenario { next_version: None, ..Scenario::clone(&self.plan.scenario) };
         let mut found = self.found.clone();
         let from = scenario.system.version.clone().unwrap_or_default().value;
 
@@ -173,7 +163,6 @@ impl Upgrade<'_> {
         }
         let interrupted = self.interrupted(&planner);
 
-        scenario.phases.pop();
         if found.has_writes() {
             start_readers(&mut scenario);
         }
@@ -324,11 +313,10 @@ fn is_rejected(result: HttpResult) -> bool {
     )
 }
 
-/// Returns a plan with `phases` in place of its deployment.
+/// Returns a plan with `phases` after its own.
 fn trial(plan: &ScenarioPlan, phases: impl IntoIterator<Item = ScenarioPhase>) -> ScenarioPlan {
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.recovery = None;
-    scenario.phases.pop();
     scenario.phases.extend(phases);
     plan.with_reduced_scenario(scenario)
 }

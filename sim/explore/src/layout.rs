@@ -166,8 +166,7 @@ impl SystemLayout {
         hosts.extend(
             scenario.generated_workload.iter().flat_map(|it| it.client_only().map(Into::into)),
         );
-        let has_no_load =
-            scenario.is_generated() && hosts.is_empty() && scenario.clients.is_empty();
+        let has_no_load = scenario.is_starter && hosts.is_empty() && scenario.clients.is_empty();
         for unit in &mut self.services {
             let is_new = |host: &&String| **host != unit.name && !unit.peers.contains(host);
             let peers: Vec<String> = hosts.iter().filter(is_new).cloned().collect();

@@ -41,7 +41,7 @@ impl RunGenerator {
         if has_templates || harness.uses_sdk {
             let mut scenario = Scenario::clone(&plan.scenario);
             scenario.antithesis.sdk.get_or_insert(true);
-            if scenario.is_generated() && !scenario.has_workload() {
+            if scenario.is_starter && !scenario.has_workload() {
                 let (description, length) = if has_templates {
                     ("The commands of a test template run against the system.", DRIVER_PHASE)
                 } else {
@@ -67,11 +67,6 @@ impl RunGenerator {
     /// Returns the plan without generated commands and faults. It must not be run.
     pub fn base(&self) -> &ScenarioPlan {
         &self.plan
-    }
-
-    /// See [`Scenario::exclude_implicit_node_faults`]. This also covers the budget of a test harness.
-    pub fn exclude_implicit_node_faults(&mut self) -> bool {
-        Arc::make_mut(&mut self.plan.scenario).exclude_implicit_node_faults()
     }
 
     pub fn harness(&self) -> &TestHarness {

@@ -48,7 +48,7 @@ impl Source<'_> {
         let now = self.facts(scenario);
         // Each release generates another scenario, so only these facts describe it.
         let has_same_facts =
-            self.plan.scenario.is_generated() && saved.measured_with.as_ref() == Some(&now);
+            self.plan.scenario.is_starter && saved.measured_with.as_ref() == Some(&now);
         let is_same = has_same_facts || self.digests(scenario).contains(&saved.digest);
 
         let before = saved.measured_with.clone().unwrap_or_else(|| now.clone());
@@ -85,15 +85,15 @@ impl Source<'_> {
             let requests = scenario.clients.iter().flat_map(|it| it.requests());
             BTreeSet::from_iter(requests.map(|it| it.url.value.origin() + &it.name()))
         });
-        if self.plan.scenario.is_generated() { &saved - &current } else { BTreeSet::new() }
+        if self.plan.scenario.is_starter { &saved - &current } else { BTreeSet::new() }
     }
 
     /// Returns the hashes that show how the system is tested to be unchanged. The first is the one to save.
     fn digests(&self, file: &Scenario) -> Vec<String> {
         let Selection { explore, call_fault, .. } = self.selection;
         let call_fault = call_fault.as_ref().map(ToString::to_string).unwrap_or_default();
-        let is_generated = self.plan.scenario.is_generated();
-        let texts = if is_generated { self.options_texts() } else { self.scenario_texts(file) };
+        let is_starter = self.plan.scenario.is_starter;
+        let texts = if is_starter { self.options_texts() } else { self.scenario_texts(file) };
         let missing = String::from_iter(self.missing_requests(file));
         let digest = |text| xxh3_64(format!("{explore} {text}{call_fault}{missing}").as_bytes());
         texts.iter().map(|text| format!("{:016x}", digest(text))).collect()

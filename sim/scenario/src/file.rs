@@ -135,6 +135,11 @@ pub struct Scenario {
     pub finding: Option<SavedFinding>,
     /// Whether the run can pass although a step matches nothing. Set for generated faults.
     pub allow_ineffective_faults: bool,
+    /// Whether the user named manifests instead of a scenario. A file cannot set this.
+    pub is_starter: bool,
+    /// A version that is planned as the first of [`ScenarioPlan::versions`](crate::ScenarioPlan::versions), although
+    /// no step needs to deploy it. A file cannot set this.
+    pub next_version: Option<String>,
     /// Whether a library test checks the record after the run. A file cannot set this.
     pub has_library_checks: bool,
     /// Properties of every link in the absence of faults.
@@ -245,6 +250,45 @@ fn read_named_input(path: &Path) -> std::io::Result<String> {
 }
 
 impl Scenario {
+    /// Creates a scenario with the default settings, and without phases.
+    pub fn new(file: Arc<str>, name: &str, manifests: SystemManifests) -> Self {
+        Self {
+            file,
+            name: name.to_owned(),
+            description: None,
+            system: SystemSpec::new(manifests),
+            seed: None,
+            verdict: Verdict::Passed,
+            expected_failures: Vec::new(),
+            allow_failure: None,
+            finding: None,
+            allow_ineffective_faults: false,
+            is_starter: false,
+            next_version: None,
+            has_library_checks: false,
+            network: link::network(),
+            links: Vec::new(),
+            cpu: CpuSettings::default(),
+            tolerance: ToleranceSettings::default(),
+            clients: Vec::new(),
+            generated_workload: None,
+            roles: Vec::new(),
+            phases: Vec::new(),
+            invariants: Vec::new(),
+            properties: Vec::new(),
+            default_properties: DefaultProperties::default(),
+            recovery: Some(Recovery::default()),
+            exits: Vec::new(),
+            negative_control: None,
+            control: None,
+            unchecked_requests: Vec::new(),
+            commands: Vec::new(),
+            antithesis: AntithesisSettings::default(),
+            secrets: Vec::new(),
+            supplied: client::ClientEnvironment::default(),
+        }
+    }
+
     /// Returns the maximum duration of each phase. For a phase that ends after N requests, assumes
     /// that every request times out.
     pub fn max_phase_durations(&self) -> Vec<Duration> {
@@ -361,12 +405,6 @@ impl Scenario {
         Diagnostic::at(Origin::new(self.file.clone(), line), message)
     }
 
-    /// Returns true if this scenario was generated from a Compose file or Kubernetes manifests.
-    pub fn is_generated(&self) -> bool {
-        let name = starter::last_component(Path::new(&*self.file));
-        self.system.manifests.paths().iter().any(|path| path.value == name)
-    }
-
     /// Reads the scenario file at `path` and applies `variant`, if any. If `path` is a Compose file
     /// or a manifest, generates a scenario that only starts it.
     pub fn open_as(
@@ -396,9 +434,8 @@ impl Scenario {
                 .help("name a scenario, or the directory of a Compose file or Kubernetes manifests")
         })?;
         let options = selection.options(path, source)?;
-        starter::default_scenario(&options, path, &text)
-            .unwrap_or(Ok(text))
-            .and_then(|text| Self::read_as(shown, &text, variant, invariants).map_err(hints::add))
+        starter::read(&options, path, &text, variant)
+            .unwrap_or_else(|| Self::read_as(shown, &text, variant, invariants).map_err(hints::add))
             .and_then(|scenario| selection.apply(scenario, path, source))
             .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
     }

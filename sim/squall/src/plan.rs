@@ -10,9 +10,9 @@ use squall_container::FileSource;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Selection;
 use squall_scenario::file::write::write;
-use squall_scenario::file::{Scenario, ScenarioStep};
-use squall_scenario::{ImageLookup, ManifestSource, ProgramRegistry, ScenarioPlan};
-use squall_testbed::{OpenError, Project, Testbed};
+use squall_scenario::file::{Scenario, ScenarioStep, SystemManifests};
+use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan};
+use squall_testbed::{Code, Findings, OpenError, Project, Request, Source, Target, Testbed};
 
 use crate::cores::Permit;
 use crate::failure::Failure;
@@ -116,43 +116,28 @@ impl Test {
         });
         let scenario = Scenario { has_library_checks: !self.checks.is_empty(), ..scenario };
 
-        let project = self.project();
-        let files =
-            self.directory.as_ref().map(|directory| (directory, programs.source(directory)));
-        let manifest = match &files {
-            Some((directory, source)) => ManifestSource::In(directory, source),
-            None => ManifestSource::Read(&project),
-        };
-        let workloads = self.workloads(&vec![WorkloadSlot::default(); self.workloads.len()]);
-
-        let mut plan = None;
         // An unreadable file has already been reported. Planning the empty scenario would only add
         // a duplicate error.
-        if self.directory.is_some() || !self.services.is_empty() {
-            match ScenarioPlan::with(scenario, manifest, workloads, programs) {
-                Ok(planned) => {
-                    self.check_programs(&planned, &mut problems);
-                    plan = Some(planned);
-                }
-                Err(Diagnostics(more)) => problems.extend(more),
-            }
+        if self.directory.is_none() && self.services.is_empty() {
+            Diagnostics::check(problems)?;
+            let error =
+                scenario.diagnostic(scenario.system.manifests.line(), "this test has no service");
+            return Err(Failure::Input(error.help("add one: `test.service(\"api\", run)`").into()));
         }
 
+        // Only the plan of the simulation shows which containers run the test's programs.
+        let request = self.request(programs, scenario);
+        let simulated = Project::read(Request { target: Target::Simulation, ..request.clone() });
+        let mut project = match simulated {
+            Ok(project) => project,
+            Err(Diagnostics(more)) => return Err(Diagnostics([problems, more].concat()).into()),
+        };
+        self.check_programs(project.base(), &mut problems);
         Diagnostics::check(problems)?;
-        let plan = plan.ok_or_else(|| {
-            let origin =
-                Origin::new(self.scenario.file.clone(), self.scenario.system.manifests.line());
-            let problem = Diagnostic::at(origin, "this test has no service");
-            let help = "add one: `test.service(\"api\", run)`";
-            Failure::Input(problem.help(help).into())
-        })?;
-
-        let mut project =
-            Project::from_plan(plan, &Selection::default(), programs, Arc::new(TestOutput))?;
-        if let Some(file) = self.source() {
-            project =
-                project.with_findings(&file, &Selection::from_variant(self.variant.as_deref()))?;
+        if request.target == Target::Real {
+            project = Project::read(request)?;
         }
+
         if project.needs_discovery() {
             if has_additions {
                 let error = Diagnostic::at(
@@ -168,11 +153,34 @@ impl Test {
         }
 
         squall_engine::prepare()?;
-        let open = if real::selected().is_some() { Testbed::open_guarded } else { Testbed::open };
-        open(project).map_err(|error| match error {
+        Testbed::open(project).map_err(|error| match error {
             OpenError::Invalid(errors) => Failure::Input(errors),
             error => Failure::Input(Diagnostic::new(error.to_string()).into()),
         })
+    }
+
+    /// Returns the request for a scenario of this test, on the selected platform.
+    pub(crate) fn request(&self, programs: &ProgramRegistry, mut scenario: Scenario) -> Request {
+        let mut directory = self.directory.clone().unwrap_or_default();
+        if let Some(written) = &self.written_services {
+            directory = written.path().to_owned();
+            scenario.system.manifests =
+                SystemManifests::Compose(vec![real::compose::FILE.to_owned().into()]);
+        }
+        let code = Code {
+            scenario,
+            directory,
+            services: self.directory.is_none().then(|| self.project()),
+            workloads: self.workloads(&vec![WorkloadSlot::default(); self.workloads.len()]),
+        };
+
+        let source = Source::Code(Box::new(code));
+        let selection = Selection::from_variant(self.variant.as_deref());
+        Request {
+            target: if real::selected().is_some() { Target::Real } else { Target::Simulation },
+            findings: self.source().map(|source| Findings { source, only: None }),
+            ..Request::new(source, selection, programs.clone(), Arc::new(TestOutput))
+        }
     }
 
     /// Returns the scenario with the test's additions, and any errors in them.

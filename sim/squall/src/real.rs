@@ -1,31 +1,26 @@
 //! Runs a test on Docker or Kubernetes, if `SQUALL_ON` selects one.
 //!
-//! The test is planned for the simulation first, with the command's restrictions on what is generated.
-//!
 //! | module | contents |
 //! |---|---|
 //! | `platform` | the selected platform |
 //! | `image` | runs the test's programs in containers |
 //! | `compose` | the Compose file of a system that is defined in code |
 
-mod compose;
+pub(crate) mod compose;
 mod image;
 mod platform;
 
 use std::ops::Range;
-use std::path::Path;
 use std::sync::Arc;
 
 use squall_host::{Diagnostics, Origin};
 use squall_record::RunRecord;
-use squall_scenario::file::SystemManifests;
-use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
-use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed, real_registry};
+use squall_scenario::{ProgramRegistry, Scenario};
+use squall_testbed::{Frontend, PlannedRun, Project, RealPlatform, Request, Target, Testbed};
 
 use crate::cores::Permit;
 use crate::images::Stderr;
 use crate::run::with_generated;
-use crate::workload::WorkloadSlot;
 use crate::{Failure, Fault, Test};
 use image::TestImage;
 use platform::to_diagnostics;
@@ -42,21 +37,14 @@ impl Test {
         seeds: Range<u64>,
     ) -> Result<RunRecord, Failure> {
         let _permit = Permit::acquire_platform();
-        let generated;
-        let directory = match &self.directory {
-            Some(directory) => directory,
-            None => {
-                generated = compose::write(&self.services).map_err(Diagnostics::from)?;
-                generated.path()
-            }
+        let check = |scenario| {
+            platform.check(&testbed.plan_scenario(scenario)?.plan).map_err(to_diagnostics)
         };
-        let real_plan = |scenario| self.real_plan(scenario, programs, directory);
-        let check = |scenario| platform.check(&real_plan(scenario)?).map_err(to_diagnostics);
         let note = |text: &str| Stderr.print(&format!("note: {text}"));
 
         check(self.scenario(&[]).0)?;
         let base = &testbed.base().scenario;
-        if base.is_generated() {
+        if base.is_starter {
             // It says which requests are sent, and whether writes are omitted.
             base.description
                 .iter()
@@ -64,7 +52,8 @@ impl Test {
                 .take_while(|it| !it.is_empty())
                 .for_each(note);
         }
-        let image = TestImage::build(self, testbed.base())?;
+        let request = Request { target: Target::Simulation, findings: None, ..testbed.request() };
+        let image = TestImage::build(self, Project::read(request)?.base())?;
         let mut last = Err(Failure::NoSupportedFault);
         let mut first: Option<PlannedRun> = None;
 
@@ -76,12 +65,11 @@ impl Test {
                 continue;
             }
             let located = Vec::from_iter(faults.iter().map(|it| self.locate(it.clone())));
-            let simulated = self.testbed(programs, &located, false)?.plan(Some(seed))?;
-            let mut plan = real_plan(Scenario::clone(&simulated.plan.scenario))?;
-            plan.image_replacements.clone_from(&image.replacements);
+            let mut run = self.testbed(programs, &located, false)?.plan(Some(seed))?;
+            run.plan.image_replacements.clone_from(&image.replacements);
+            let first = first.get_or_insert_with(|| run.clone());
+            let mut run = run.with_controls_of(first);
 
-            let mut run = simulated.with_real_plan(plan, first.as_ref());
-            first.get_or_insert_with(|| run.clone());
             let add_checks = self.attach_workloads(&mut run);
             let record = run
                 .run_on(platform, &run.options(), Arc::new(()), add_checks)
@@ -106,22 +94,5 @@ impl Test {
         let reason = errors.first().map_or("", |it| it.help.as_ref().unwrap_or(&it.message));
         Stderr.print(&format!("note: omitted {fault}: {reason}"));
         false
-    }
-
-    /// Plans a scenario for the platform. `directory` has its manifests.
-    fn real_plan(
-        &self,
-        mut scenario: Scenario,
-        simulated: &ProgramRegistry,
-        directory: &Path,
-    ) -> Result<ScenarioPlan, Diagnostics> {
-        let programs = real_registry(simulated);
-        if self.directory.is_none() {
-            scenario.system.manifests =
-                SystemManifests::Compose(vec![compose::FILE.to_owned().into()]);
-        }
-        let workloads = self.workloads(&vec![WorkloadSlot::default(); self.workloads.len()]);
-        let manifest = ManifestSource::In(directory, &programs.source(directory));
-        ScenarioPlan::with(scenario, manifest, workloads, &programs)
     }
 }

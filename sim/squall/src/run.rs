@@ -118,6 +118,11 @@ impl Test {
         if platform.is_some() && !std::mem::replace(&mut cases.has_run, true) {
             self.check_first_programs()?;
         }
+        if platform.is_some() && self.directory.is_none() && self.written_services.is_none() {
+            let written = real::compose::write(&self.services).map_err(Diagnostics::from)?;
+            let test = Self { written_services: Some(Arc::new(written)), ..self.clone() };
+            return test.run_seeds(cases);
+        }
         if platform.is_some() && self.fails_each_call {
             let error = Diagnostic::new("`each_call` needs the simulation");
             return Err(

@@ -20,13 +20,9 @@ use squall_host::launch::ProgramLoader;
 use squall_host::{
     Diagnostic, Diagnostics, Host, Origin, ProcessSpec, Program, ProgramInfo, Shutdown,
 };
-use squall_record::Verdict;
-use squall_scenario::file::link::network;
-use squall_scenario::file::{
-    self, CpuSettings, DEFAULT_STARTUP_TIMEOUT, ExitRule, Located, Recovery, StartMode,
-    SystemManifests, SystemSpec, ToleranceSettings,
-};
+use squall_scenario::file::{self, ExitRule, Located, Recovery, StartMode, SystemManifests};
 use squall_scenario::{ProjectPermissions, Scenario};
+use tempfile::TempDir;
 
 use crate::budget::{FaultSchedule, Faults};
 use crate::client::{self, Client};
@@ -56,6 +52,8 @@ pub struct Test {
     /// defined by `services`.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) services: Vec<compose::ComposeService>,
+    /// The directory of a Compose file with `services`, while the test runs on a real platform.
+    pub(crate) written_services: Option<Arc<TempDir>>,
     /// The linked programs.
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
     pub(crate) guests: BTreeMap<String, Located<Guest>>,
@@ -78,58 +76,8 @@ impl Test {
     /// Creates a test whose system is defined in code, with [`Test::service`] and [`Test::image`].
     #[track_caller]
     pub fn new(name: &str) -> Self {
-        Self::from_scenario(Scenario {
-            file: here().file,
-            name: name.to_owned(),
-            description: None,
-            system: SystemSpec {
-                manifests: SystemManifests::Compose(vec![located(String::new())]),
-                version: None,
-                over: None,
-                environment: BTreeMap::new(),
-                profiles: Vec::new(),
-                implementations: BTreeMap::new(),
-                images: Vec::new(),
-                start: StartMode::Cold,
-                start_time: None,
-                setup: Vec::new(),
-                startup_timeout: DEFAULT_STARTUP_TIMEOUT,
-                startup: BTreeMap::new(),
-                computation: BTreeMap::new(),
-                exclude: Vec::new(),
-                scale: BTreeMap::new(),
-                preemptions: None,
-                tracks_writes: false,
-                discard_unsynced: squall_fault::disk::UnsyncedDiscard::default(),
-            },
-            seed: None,
-            verdict: Verdict::Passed,
-            expected_failures: Vec::new(),
-            allow_failure: None,
-            finding: None,
-            allow_ineffective_faults: false,
-            has_library_checks: false,
-            secrets: Vec::new(),
-            supplied: Default::default(),
-            properties: Vec::new(),
-            default_properties: Default::default(),
-            recovery: Some(Recovery::default()),
-            exits: Vec::new(),
-            negative_control: None,
-            control: None,
-            unchecked_requests: Vec::new(),
-            commands: Vec::new(),
-            generated_workload: None,
-            antithesis: Default::default(),
-            network: network(),
-            links: Vec::new(),
-            cpu: CpuSettings::default(),
-            tolerance: ToleranceSettings::default(),
-            clients: Vec::new(),
-            roles: Vec::new(),
-            phases: Vec::new(),
-            invariants: Vec::new(),
-        })
+        let manifests = SystemManifests::Compose(vec![located(String::new())]);
+        Self::from_scenario(Scenario::new(here().file, name, manifests))
     }
 
     /// Creates a test of the system in a Compose file. `path` is relative to the package directory,
@@ -199,6 +147,7 @@ impl Test {
             invariants: InvariantRegistry::default(),
             directory: None,
             services: Vec::new(),
+            written_services: None,
             programs: BTreeMap::new(),
             guests: BTreeMap::new(),
             fails_each_call: false,

@@ -14,7 +14,9 @@ use squall_runner::syscall_inventory::{PhaseLog, SyscallSink, distinct_syscalls}
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::ExecStep;
 
-use crate::{PlannedRun, Project, preliminary};
+use crate::preliminary;
+use crate::project::Project;
+use crate::run::PlannedRun;
 
 /// The reason why no call can be tested.
 #[derive(Debug)]
@@ -25,7 +27,7 @@ pub struct NoCalls {
 
 pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory, NoCalls> {
     let base = project.base();
-    let frontend = &*project.frontend;
+    let frontend = project.frontend();
     let stop =
         |verdict, message: String| NoCalls { verdict, message: base.secrets.masked(&message) };
     let no_result = |why: String| {
@@ -61,7 +63,7 @@ pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory,
     // No command line removes the scenario's own faults.
     if base.scenario.steps().eq(run.plan.scenario.steps()) {
         let file = Path::new(&*base.scenario.file);
-        let mut selection = project.selection.clone();
+        let mut selection = project.selection().clone();
         base.secrets.mask(&mut selection);
         let replay = frontend.replay_command(file, &selection, run.seed);
         error.message.extend(replay.map(|command| format!("\n  replay: {command}")));

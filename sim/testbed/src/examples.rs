@@ -11,9 +11,10 @@ use squall_learn::ApiDocument;
 use squall_learn::source::{SourceRequest, parse_curl, parse_har};
 use squall_record::{MaskedOption, Selection};
 use squall_scenario::file::Located;
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, Secrets};
+use squall_scenario::{Scenario, ScenarioPlan, Secrets};
 
-use crate::project::{directory, plan, service_command};
+use crate::options::{check_unmasked, service_command};
+use crate::planner::Planner;
 
 const USAGE: &str =
     "write --request 'curl -d name=x localhost:8000/orders' or --request 'tests: pytest'";
@@ -60,18 +61,6 @@ fn masked_command(value: &str) -> Option<String> {
     (masked != Secrets::default().masked(&text)).then_some(masked)
 }
 
-/// Fails if a value is from a record or a printed command that omits its credentials.
-pub(crate) fn check_unmasked(name: &str, option: &MaskedOption) -> Result<(), Diagnostic> {
-    if !option.value.starts_with(MaskedOption::PREFIX) {
-        return Ok(());
-    }
-    let message = format!("`{name} '{}'` omits credentials", option.value);
-    let help = format!(
-        "pass the original `{name}` again; to avoid this, write `$NAME` for each credential"
-    );
-    Err(Diagnostic::new(message).help(help))
-}
-
 fn is_curl(value: &str) -> bool {
     value.trim().trim_start_matches(['$', ' ']).starts_with("curl ")
 }
@@ -83,18 +72,15 @@ pub(crate) fn credentials(requests: &[SourceRequest]) -> Option<Secrets> {
 
 impl ProjectExamples {
     /// Reads the examples. If they are tests, excludes the test services from `scenario`.
-    pub(crate) fn read(
-        scenario: &mut Scenario,
-        selection: &Selection,
-        programs: &ProgramRegistry,
-    ) -> Result<Self, Diagnostics> {
+    pub(crate) fn read(scenario: &mut Scenario, planner: &Planner) -> Result<Self, Diagnostics> {
+        let selection = &planner.request.selection;
         if !selection.requests.is_empty() {
             check_is_default_scenario(scenario, selection)?;
         }
         let mut read = Self::default();
         let system = scenario.clone();
-        let directory = directory(Path::new(&*system.file));
-        let source = &programs.source(directory);
+        let directory = planner.request.directory();
+        let source = &planner.source();
         for (number, option) in (1..).zip(&selection.requests) {
             check_unmasked("--request", option)?;
             let value = &option.value;
@@ -111,7 +97,7 @@ impl ProjectExamples {
             scenario.system.exclude.extend(active.map(|(name, _)| Located::<String>::from(name)));
             let mut test = system.clone();
             test.use_test(workload, directory, source)?;
-            read.examples.tests.push(plan(test, programs)?);
+            read.examples.tests.push(planner.plan(test)?);
         }
         Ok(read)
     }
@@ -184,7 +170,7 @@ fn check_is_default_scenario(scenario: &Scenario, selection: &Selection) -> Resu
         let help = "to derive writes from the tests, pass them as `--request 'SERVICE: COMMAND'`";
         return Err(Diagnostic::new("`--request` cannot be used with `--test`").help(help));
     }
-    if scenario.is_generated() {
+    if scenario.is_starter {
         return Ok(());
     }
     let file = &scenario.file;

@@ -2,6 +2,7 @@
 
 mod build;
 mod context;
+mod error;
 mod pull;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,14 +14,11 @@ use squall_host::{Diagnostic, Mutex};
 use squall_image::{ImageError, ImageFinder, ImageStore, UnpackedImage, is_pullable};
 use squall_scenario::ProjectPermissions;
 
-use crate::Frontend;
+use crate::frontend::Frontend;
 #[cfg(feature = "docker")]
 pub(crate) use build::build_on_docker;
+use error::{ENGINES, unavailable};
 pub use pull::PullMode;
-
-/// Environment variable with the comma-separated container engines to query for images. Default:
-/// `docker,podman`. Empty disables them.
-const ENGINES: &str = "SQUALL_ENGINES";
 
 /// Returns the function for an [`ImageLookup`](squall_scenario::ImageLookup). It builds each of
 /// the project's images once, if `permissions` allow it.
@@ -87,17 +85,6 @@ pub fn pull_policy_from_env() -> Result<Option<PullPolicy>, Diagnostic> {
 /// Opens the cache of unpacked images.
 pub fn store() -> Result<ImageStore, ImageError> {
     ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)
-}
-
-fn unavailable(error: ImageError) -> ImageUnavailable {
-    match error {
-        // Manifests often contain a placeholder that a deployment script replaces.
-        ImageError::Name(_) => ImageUnavailable::Absent(error.to_string()),
-        ImageError::EngineUnknown(_) => ImageUnavailable::Broken(format!(
-            "{error}; try again, or set `{ENGINES}=` to run without an engine"
-        )),
-        _ => ImageUnavailable::Broken(error.to_string()),
-    }
 }
 
 fn open(archives: &[PathBuf], frontend: Arc<dyn Frontend>) -> Result<ImageFinder, ImageError> {

@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 use squall_runner::RunError;
 use squall_subprocess::cache::FileCache;
 
-use crate::Frontend;
 use crate::child::{self, ChildSettings, Progress, Reporter};
+use crate::frontend::Frontend;
 
 /// Runs `simulate` in a child process. Returns its result, or the reason why it has none.
 pub(crate) fn run<T: Serialize + DeserializeOwned>(

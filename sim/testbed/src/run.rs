@@ -15,7 +15,7 @@ use squall_scenario::ScenarioPlan;
 use squall_service::exec;
 
 use crate::controls::ControlCache;
-use crate::{PlatformError, RealPlatform};
+use crate::platform::{PlatformError, RealPlatform};
 
 /// The plan of one seed, with its generated commands and faults.
 ///
@@ -32,14 +32,11 @@ pub struct PlannedRun {
 }
 
 impl PlannedRun {
-    /// Returns this run with a plan for a real platform, and the controls of `source` on that platform.
+    /// Returns this run with the controls of `other`, whose scenario differs only in its faults.
     #[must_use]
-    pub fn with_real_plan(self, plan: ScenarioPlan, source: Option<&Self>) -> Self {
-        let Some(source) = source else {
-            let control_source = Some(Arc::new(plan.clone()));
-            return Self { plan, control_source, controls: ControlCache::new(), ..self };
-        };
-        Self { plan, seed: self.seed, ..source.clone() }
+    pub fn with_controls_of(self, other: &Self) -> Self {
+        let control_source = Some(Arc::new(other.plan.clone()));
+        Self { control_source, controls: other.controls.clone(), ..self }
     }
 
     /// Simulates the run, and returns its complete record with secrets masked.
@@ -84,8 +81,8 @@ impl PlannedRun {
         Ok(inspection)
     }
 
-    /// Like [`Self::simulate_and_check`], on a real platform. The plan must be one for that platform,
-    /// as from [`Testbed::open_real`](crate::Testbed::open_real).
+    /// Like [`Self::simulate_and_check`], on a real platform. The request must have had
+    /// [`Target::Real`](crate::Target::Real).
     pub fn run_on(
         &self,
         platform: &RealPlatform,

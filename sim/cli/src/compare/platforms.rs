@@ -6,14 +6,13 @@ use squall_record::PlatformKind;
 use squall_report::comparison::PlatformComparison;
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
+use squall_scenario::PlannedSystem;
 use squall_scenario::file::link::network;
-use squall_scenario::{PlannedSystem, Scenario};
-use squall_testbed::Testbed;
+use squall_testbed::{Project, Request, Source, Target, Testbed};
 
 use super::args::CompareArgs;
 use super::{records, runs};
 use crate::context::Context;
-use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
 use crate::{origin, platform};
 
@@ -24,31 +23,26 @@ pub(super) fn run_both(
     context: &Context,
 ) -> Result<PlatformComparison, CommandExit> {
     let reject = context.reject(&args.file);
-    let mut project = context
-        .project(&args.file, &args.selection)
-        .map_err(reject_project(&args.file, &context.programs))?;
-    let real = context.real(&args.file, &args.selection).map_err(reject)?;
-    if project.needs_discovery() {
-        // The default scenario of a real platform may omit writes.
-        project =
-            project.with_scenario(Scenario::clone(&real.base().scenario)).map_err(reject_input)?;
-    }
+    let real = context.open(&args.file, &args.selection, Target::Real).map_err(reject)?;
+    // The scenario of a real platform may omit writes and faults.
+    let mut request = Request { target: Target::Simulation, ..real.request() };
 
     // Docker has no latency between containers. That of a cluster is unknown.
     let mut notes = Vec::new();
-    let scenario = &project.base().scenario;
-    if scenario.network != network() {
-        if let PlannedSystem::Compose(_) = project.base().cluster {
+    if let Source::Code(code) = &mut request.source
+        && code.scenario.network != network()
+    {
+        if let PlannedSystem::Compose(_) = real.base().cluster {
             notes
                 .push("`network` was ignored on both platforms, because Docker does not apply it.");
-            let scenario = Scenario { network: network(), ..Scenario::clone(scenario) };
-            project = project.with_scenario(scenario).map_err(reject_input)?;
+            code.scenario.network = network();
         } else {
             notes.push("`network` applied only to the simulation.");
         }
     }
 
-    let testbed = Testbed::open(project).map_err(reject)?;
+    let testbed = Project::read(request).map_err(Into::into).and_then(Testbed::open);
+    let testbed = testbed.map_err(reject)?;
     let simulated = testbed.plan(None).map_err(reject_input)?;
     let real = real.plan(None).map_err(reject_input)?;
     let seed = simulated.seed;

@@ -6,9 +6,9 @@ use serde_json::json;
 use squall_record::Summary;
 use squall_report::comparison::VersionDifferences;
 use squall_report::metrics::MetricTolerance;
-use squall_testbed::ScenarioVersion;
 
 use super::args::{CompareArgs, CompareFormat};
+use super::versions::ScenarioVersion;
 use crate::output::print_json;
 use crate::text_stdout::TextStdout;
 

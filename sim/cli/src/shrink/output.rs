@@ -9,7 +9,7 @@ use squall_scenario::file::write::write;
 use squall_scenario::file::{FailureSize, Located, relocate};
 use squall_scenario::{Scenario, ScenarioPlan};
 use squall_sweep::shrink::RunResult;
-use squall_testbed::{OpenError, Project, Testbed};
+use squall_testbed::{OpenError, Project, Request, Testbed};
 use squall_view::output::{OutputFormat, findings_owner};
 
 use super::Shrink;
@@ -153,10 +153,10 @@ impl Shrink<'_> {
 impl ShrunkFile {
     /// Runs the file as `squall run` does once its variables are set.
     pub(super) fn replay(&self) -> RunResult {
-        let Context { programs, frontend, .. } = &self.context;
-        let selection = Selection::default();
-        let supplied = &self.scenario.supplied;
-        Project::read_supplied(&self.path, &selection, programs, frontend.clone(), supplied)
+        let supplied = self.scenario.supplied.clone();
+        self.context
+            .request(&self.path, &Selection::default())
+            .and_then(|request| Project::read(Request { supplied, findings: None, ..request }))
             .map_err(OpenError::from)
             .and_then(Testbed::open)
             .and_then(|testbed| Ok(testbed.plan(None)?))

@@ -12,6 +12,9 @@ use super::cluster::ClusterArgs;
 use crate::args::is_selection;
 use crate::options::{ExecutionArgs, Format};
 
+const REPLAY_SAMPLE: &str = "2%";
+const ONLY_SHARD: &str = "0/1";
+
 const EXAMPLES: &str = "\
 Examples:
   squall sweep scenarios/postgres-compose/kill-follower.yaml --seeds 0..200
@@ -91,10 +94,10 @@ pub(crate) struct SweepArgs {
     pub(crate) execution: ExecutionArgs,
     /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
     /// `0%`, the default with `--each-call`, repeats none
-    #[arg(long, help_heading = "Execution", value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
+    #[arg(long, help_heading = "Execution", value_name = "PERCENT", default_value = REPLAY_SAMPLE, default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
     pub(crate) replay_sample: f64,
     /// Run only shard I (0-based) of N; `auto/N` reads I from JOB_COMPLETION_INDEX
-    #[arg(long, help_heading = "Shards", value_name = "I/N", default_value = "0/1", value_parser = shard)]
+    #[arg(long, help_heading = "Shards", value_name = "I/N", default_value = ONLY_SHARD, value_parser = shard)]
     pub(crate) shard: SweepShard,
     /// Merge shard results instead of running scenarios. Each FILE was written with `--output`, or
     /// is `-` for stdin. Accepts only `--metric` and `--format`
@@ -122,12 +125,26 @@ pub(crate) struct SweepArgs {
     pub(crate) base: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
-    /// Whether the runs of `--table` are shown without the table
-    #[arg(skip)]
-    pub(crate) omits_table: bool,
 }
 
 impl SweepArgs {
+    /// Returns true if an option selects the runs, the reports or the workers of a search.
+    pub(super) fn has_search_options(&self) -> bool {
+        let selects_runs = self.seeds.is_some()
+            || self.until_failure
+            || self.each_call.is_some()
+            || self.selection.explore
+            || self.selection.variant.is_some()
+            || self.execution.max_time.is_some()
+            || percent(REPLAY_SAMPLE) != Ok(self.replay_sample)
+            || shard(ONLY_SHARD).is_ok_and(|only| only != self.shard);
+        let has_reports = [&self.html, &self.junit, &self.output].iter().any(|it| it.is_some())
+            || self.shrink
+            || self.format != Format::Text
+            || !self.metric.is_empty();
+        selects_runs || has_reports || self.cluster.is_used()
+    }
+
     /// Returns the seeds of a sweep without `--table`.
     pub(super) fn seeds_or_default(&self) -> SeedRange {
         let default =

@@ -80,7 +80,7 @@ pub(super) fn serve(args: &SweepArgs, images: &Path, context: &Context) -> Comma
     let programs = ImageTable::read(images).map_err(setup_error)?.replaying(&context.programs);
     let context = context.with_programs(programs);
     let settings = context.frontend.child_settings();
-    let scenarios = super::open(args, &context)?.into_iter();
+    let scenarios = super::open(args, None, &context)?.into_iter();
     let scenarios = Vec::from_iter(scenarios.flat_map(SweepScenario::split_at_accepted));
     cluster::serve(&scenarios, settings).map_err(simulator_error)?;
     Ok(CommandExit::Passed)

@@ -26,10 +26,46 @@ use crate::scenarios::title;
 use crate::text_stdout::TextStdout;
 use crate::{options, output};
 
+/// A sweep that compares each run with the result that its scenario expects.
+#[derive(Clone, Copy)]
+pub(super) struct Table {
+    /// `None` shows only the runs, unless one has an unexpected result.
+    format: Option<TableFormat>,
+    /// Whether a scenario with variants has a row of its own.
+    has_base: bool,
+}
+
+impl Table {
+    /// Returns the table of `--table`. One scenario that has a known failure and its fix also gets one, unless an
+    /// option asks for a search.
+    pub(super) fn select(args: &SweepArgs) -> Option<Self> {
+        if args.table.is_some() {
+            return Some(Self { format: args.table, has_base: args.base });
+        }
+        let [path] = &args.paths[..] else { return None };
+        let title = title(path)?;
+        let has_failure = title.base_expects_failure || title.variant_expects_failure;
+        (has_failure && !title.variants.is_empty() && !args.has_search_options())
+            .then_some(Self { format: None, has_base: title.base_expects_failure })
+    }
+
+    /// Returns the selection of each row of a file.
+    pub(super) fn selections(self, selection: &Selection, path: &Path) -> Vec<Selection> {
+        let variants = match &selection.variant {
+            Some(variant) => vec![variant.clone()],
+            None => title(path).map(|title| title.variants).unwrap_or_default(),
+        };
+        let base = (variants.is_empty() || self.has_base).then_some(None);
+        let rows = base.into_iter().chain(variants.into_iter().map(Some));
+        rows.map(|variant| Selection { variant, ..selection.clone() }).collect()
+    }
+}
+
 /// Runs `squall sweep --table`.
-pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> CommandResult {
+pub(super) fn run(args: &SweepArgs, selected: Table, context: &Context) -> CommandResult {
+    let format = selected.format.unwrap_or(TableFormat::Text);
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
-    let scenarios = super::open(args, context)?;
+    let scenarios = super::open(args, Some(selected), context)?;
     let has_details = format == TableFormat::Text
         && scenarios.iter().all(|it| it.file == scenarios[0].file)
         && args.seeds.is_none_or(|it| it.count() == 1);
@@ -42,7 +78,7 @@ pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> C
     }
     let is_expected = rows.iter().flat_map(|row| &row.runs).all(|it| it.contradiction.is_none());
     let text = match format {
-        TableFormat::Text if args.omits_table && is_expected => {
+        TableFormat::Text if selected.format.is_none() && is_expected => {
             "Each run had the result that the scenario expects. To sweep more seeds, add `--seeds 0..100`.\n".to_owned()
         }
         TableFormat::Text => table::plain(&table),
@@ -134,17 +170,6 @@ fn build(
         });
         reject_input(Diagnostics(errors.collect()))
     })
-}
-
-/// Returns the selection of each row of a file.
-pub(super) fn selections(args: &SweepArgs, path: &Path) -> Vec<Selection> {
-    let variants = match &args.selection.variant {
-        Some(variant) => vec![variant.clone()],
-        None => title(path).map(|title| title.variants).unwrap_or_default(),
-    };
-    let base = (variants.is_empty() || args.base).then_some(None);
-    let rows = base.into_iter().chain(variants.into_iter().map(Some));
-    rows.map(|variant| Selection { variant, ..args.selection.clone() }).collect()
 }
 
 /// Prints the runs whose result differs from their scenario's `expected`, and returns the exit

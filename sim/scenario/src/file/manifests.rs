@@ -22,7 +22,7 @@ pub enum SystemManifests {
 }
 
 /// Kubernetes manifests and the cluster that they are applied to.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KubernetesManifests {
     /// One or more files, directories, kustomizations or charts.
     pub paths: Vec<Located<String>>,

@@ -222,6 +222,8 @@ pub(super) fn read(
         allow_failure,
         finding: super::finding::read(form.finding, form.accepted, problems),
         allow_ineffective_faults: form.allow_ineffective_faults,
+        is_starter: false,
+        next_version: None,
         has_library_checks: false,
         network,
         links,

@@ -6,16 +6,20 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
-use squall_compose::{self as compose, ComposeOptions, ComposeProject};
+use squall_compose::{self as compose, ComposeOptions};
 use squall_host::Diagnostics;
 use squall_yaml::{YamlValue, nearest};
 
 use super::phase::workload_step;
 use super::{
-    ExecStep, ExploreBudget, FIRST_KEY, PhaseLength, Scenario, ScenarioPhase, StepAction,
-    is_scenario,
+    ExecStep, ExploreBudget, KubernetesManifests, PhaseLength, Scenario, ScenarioPhase, StepAction,
+    SystemManifests, is_scenario,
 };
+
+/// How long a system runs if it gets no load.
+const DURATION: Duration = Duration::from_secs(60);
 
 impl Scenario {
     /// Replaces the clients, phases and invariants of a default scenario with one phase in which
@@ -30,7 +34,9 @@ impl Scenario {
 
     /// Has the effect of a top-level `workload`, and replaces the scenario's first workload, if any.
     pub(crate) fn set_workload(&mut self, workload: ExecStep) {
-        if self.is_generated() {
+        if self.is_starter {
+            // Without a file, there is no other way to let the test request a power loss.
+            self.system.tracks_writes = true;
             let description = "A test runs against the system.";
             return self.use_single_phase(description, "workload", PhaseLength::Workload(workload));
         }
@@ -54,65 +60,61 @@ impl ExecStep {
     }
 }
 
-/// Returns the default scenario text if `text` is a Compose file or a Kubernetes manifest.
-pub(super) fn default_scenario(
+/// Returns the starter scenario if `text`, the contents of `path`, is a Compose file or a Kubernetes manifest.
+pub(super) fn read(
     options: &ComposeOptions,
     path: &Path,
     text: &str,
-) -> Option<Result<String, Diagnostics>> {
+    variant: Option<&str>,
+) -> Option<Result<Scenario, Diagnostics>> {
     if is_scenario(text) {
         return None;
     }
-    if text.lines().any(|line| line.starts_with("apiVersion:")) {
-        return Some(Ok(kubernetes_scenario(path)));
-    }
     let file: Arc<str> = path.display().to_string().into();
-    let root = compose::parse_yaml(&file, text).ok()?;
-    let YamlValue::Map(entries) = &root.value else {
+    let last = path.components().next_back()?;
+    let paths = vec![last.as_os_str().to_string_lossy().into_owned().into()];
+
+    let (name, manifests) = if text.lines().any(|line| line.starts_with("apiVersion:")) {
+        let manifests = KubernetesManifests { paths, ..KubernetesManifests::default() };
+        (Ok(kubernetes_name(path)), SystemManifests::Kubernetes(Box::new(manifests)))
+    } else if is_compose_file(path, text) {
+        (compose::read(&file, options).map(|it| it.name), SystemManifests::Compose(paths))
+    } else {
         return None;
     };
-    let name = path.file_name().unwrap_or_default();
-    let has_default_name = compose::DEFAULT_FILE_NAMES.iter().any(|default| name == *default);
-    let has_services = |text: &str| nearest(text, &["services"]).is_some();
-    if !has_default_name && !entries.iter().any(|(key, _)| has_services(&key.text)) {
-        return None;
-    }
-    Some(compose::read(&file, options).map(|project| compose_scenario(path, &project)))
+
+    Some(name.and_then(|name| {
+        let mut scenario = Scenario::new(file, name.trim(), manifests);
+        if let Some(variant) = variant {
+            let error = scenario.diagnostic(0, format!("manifests have no variant `{variant}`"));
+            return Err(error.help("name a scenario file that has `variants`").into());
+        }
+        scenario.is_starter = true;
+        scenario.use_single_phase(
+            "The system runs without a client, because no service publishes a port for HTTP.",
+            "run",
+            PhaseLength::For(DURATION),
+        );
+        Ok(scenario)
+    }))
 }
 
-/// Returns the default scenario text for the manifests in a file or directory.
-fn kubernetes_scenario(path: &Path) -> String {
+/// Returns true if the file has a default name, or a key that resembles `services`.
+fn is_compose_file(path: &Path, text: &str) -> bool {
+    let Ok(YamlValue::Map(entries)) = compose::parse_yaml("", text).map(|root| root.value) else {
+        return false;
+    };
+    let name = path.file_name().unwrap_or_default();
+    compose::DEFAULT_FILE_NAMES.iter().any(|default| name == *default)
+        || entries.iter().any(|(key, _)| nearest(&key.text, &["services"]).is_some())
+}
+
+/// Returns the name of the file or directory that has the manifests.
+fn kubernetes_name(path: &Path) -> String {
     let absolute = std::path::absolute(path).unwrap_or_default();
     let directory = absolute.parent().filter(|_| squall_kubernetes::represents_directory(path));
     let name = directory.map_or(absolute.file_stem(), Path::file_name);
-    let name = name.unwrap_or("manifests".as_ref()).to_string_lossy();
-    scenario(&name, &format!("  kubernetes: {}\n", quote(&last_component(path))))
-}
-
-/// Returns `path` relative to its parent.
-pub(super) fn last_component(path: &Path) -> String {
-    let last = path.components().next_back();
-    last.map(|last| last.as_os_str().to_string_lossy().into_owned()).unwrap_or_default()
-}
-
-fn compose_scenario(path: &Path, project: &ComposeProject) -> String {
-    scenario(&project.name, &format!("  compose: {}\n", quote(&last_component(path))))
-}
-
-fn scenario(name: &str, system: &str) -> String {
-    let name = quote(name);
-    format!(
-        "{FIRST_KEY}: {name}
-description: The system runs without a client, because no service publishes a port for HTTP.
-system:
-{system}phases:
-  - {{phase: run, for: 60s, explore: {{}}}}
-"
-    )
-}
-
-fn quote(text: &str) -> String {
-    serde_json::Value::from(text).to_string()
+    name.unwrap_or("manifests".as_ref()).to_string_lossy().into_owned()
 }
 
 #[cfg(test)]
@@ -133,7 +135,7 @@ mod tests {
             [("compose.yml", "services: {db: {image: postgres}}"), ("it's.yaml", manifest)]
         {
             let scenario = open(name, text).unwrap();
-            assert!(scenario.is_generated() && scenario.clients.is_empty(), "{name}");
+            assert!(scenario.is_starter && scenario.clients.is_empty(), "{name}");
             assert!(scenario.phases.len() == 1 && scenario.phases[0].steps.is_empty(), "{name}");
         }
     }

@@ -58,6 +58,32 @@ pub struct SystemSpec {
     pub discard_unsynced: UnsyncedDiscard,
 }
 
+impl SystemSpec {
+    /// Creates a system with the default settings.
+    pub(super) fn new(manifests: SystemManifests) -> Self {
+        Self {
+            manifests,
+            version: None,
+            over: None,
+            environment: BTreeMap::new(),
+            profiles: Vec::new(),
+            implementations: BTreeMap::new(),
+            images: Vec::new(),
+            start: StartMode::default(),
+            start_time: None,
+            startup_timeout: DEFAULT_STARTUP_TIMEOUT,
+            setup: Vec::new(),
+            startup: BTreeMap::new(),
+            computation: BTreeMap::new(),
+            exclude: Vec::new(),
+            scale: BTreeMap::new(),
+            preemptions: None,
+            tracks_writes: false,
+            discard_unsynced: UnsyncedDiscard::default(),
+        }
+    }
+}
+
 /// A command, and the service in which it runs.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct ServiceCommand {

@@ -26,8 +26,6 @@ impl Scenario {
         source: &FileSource,
     ) -> Result<bool, Diagnostics> {
         let name = workload.target.value.clone();
-        // Without a file, there is no other way to let the test request a power loss.
-        self.system.tracks_writes |= self.is_generated();
         self.set_workload(workload);
         // Planning would report an unknown name only after it has built the images.
         if let SystemManifests::Compose(_) = &self.system.manifests {

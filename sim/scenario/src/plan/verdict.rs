@@ -39,7 +39,7 @@ impl Scenario {
                 .flatten()
                 .map(|it| it.value.clone())
                 .collect(),
-            lacks_workload: self.is_generated() && !self.has_own_checks() && !self.provides_sdk(),
+            lacks_workload: self.is_starter && !self.has_own_checks() && !self.provides_sdk(),
             lists_passes: self.provides_sdk(),
         }
     }

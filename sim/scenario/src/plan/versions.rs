@@ -21,6 +21,12 @@ pub(super) struct SystemVersion {
     pub(super) is_upgrade: bool,
 }
 
+impl SystemVersion {
+    fn upgrade(system: SystemSpec) -> Self {
+        Self { system, images: Vec::new(), is_upgrade: true }
+    }
+}
+
 /// The versions of a scenario.
 pub(super) struct SystemVersions {
     pub(super) first: SystemVersion,
@@ -63,6 +69,10 @@ impl SystemVersions {
         };
 
         let mut deployed = Vec::new();
+        if let Some(next) = scenario.next_version.as_deref().filter(|_| initial.is_some()) {
+            let system = problems.check(line, resolver.system(&Deployment::of_version(next), line));
+            deployed.extend(system.map(SystemVersion::upgrade));
+        }
         let mut before_experiments = first.clone();
         for phase in scenario.phases.iter_mut().filter(|_| initial.is_some()) {
             let mut current = before_experiments.clone();
@@ -82,7 +92,7 @@ impl SystemVersions {
                 {
                     let has_changed = current.system != first.system || !current.images.is_empty();
                     deployment.is_rollback = has_changed && system == first.system;
-                    current = SystemVersion { system, images: Vec::new(), is_upgrade: true };
+                    current = SystemVersion::upgrade(system);
                 }
 
                 deployment.index =
@@ -101,11 +111,7 @@ impl SystemVersions {
         Self {
             first,
             deployed,
-            current: current.map(|system| SystemVersion {
-                system,
-                images: Vec::new(),
-                is_upgrade: true,
-            }),
+            current: current.map(SystemVersion::upgrade),
             warnings: resolver.warnings,
             commits: resolver
                 .checkouts

@@ -10,10 +10,10 @@ use tempfile::TempDir;
 
 use crate::output;
 
-pub(super) const FILE: &str = "compose.yaml";
+pub(crate) const FILE: &str = "compose.yaml";
 
 /// Returns the new directory of [`FILE`].
-pub(super) fn write(services: &[ComposeService]) -> Result<TempDir, Diagnostic> {
+pub(crate) fn write(services: &[ComposeService]) -> Result<TempDir, Diagnostic> {
     let parent = output::directory().unwrap_or_else(std::env::temp_dir);
     let write = || -> io::Result<TempDir> {
         fs::create_dir_all(&parent)?;

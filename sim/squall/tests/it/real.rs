@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use squall::Test;
-use squall_explore::RunGenerator;
 use squall_record::Selection;
 use squall_scenario::file::explore::ExploreFault;
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
-use squall_testbed::{Frontend, Project, Testbed};
+use squall_scenario::{ProgramRegistry, Scenario};
+use squall_testbed::{Code, Frontend, Project, Request, Source, Target, Testbed};
 
 const SCENARIO: &str = "tests/files/nodes.yaml";
 
@@ -17,30 +16,27 @@ impl Frontend for Silent {
     fn print(&self, _: &str) {}
 }
 
-fn read(file: &str) -> Project {
+fn has_drain(scenario: Scenario, target: Target) -> bool {
+    let directory = "tests/files".into();
+    let code = Code { scenario, directory, services: None, workloads: Vec::new() };
     let programs = ProgramRegistry::for_real_platform();
-    Project::read(file.as_ref(), &Selection::default(), &programs, Arc::new(Silent)).unwrap()
+    let source = Source::Code(Box::new(code));
+    let request = Request::new(source, Selection::default(), programs, Arc::new(Silent));
+
+    let testbed = Testbed::open(Project::read(Request { target, ..request }).unwrap()).unwrap();
+    testbed.base().scenario.budgets().any(|budget| budget.kinds().contains(&ExploreFault::Drain))
 }
 
-fn has_drain(plan: &ScenarioPlan) -> bool {
-    plan.scenario.budgets().any(|budget| budget.kinds().contains(&ExploreFault::Drain))
+fn open(file: &str) -> Scenario {
+    Scenario::open_as(file.as_ref(), None, &Default::default()).unwrap()
 }
 
 #[test]
-fn guarded_testbed_generates_no_faults_of_nodes() {
-    assert!(has_drain(Testbed::open(read(SCENARIO)).unwrap().base()));
-    assert!(!has_drain(Testbed::open_guarded(read(SCENARIO)).unwrap().base()));
-}
-
-#[test]
-fn budget_of_a_test_harness_has_no_faults_of_nodes() {
-    let project = read("tests/files/nodes.k8s.yaml");
-    let mut harness = project.harness().clone();
-    harness.uses_sdk = true;
-    let mut generator = RunGenerator::new(project.base().clone(), harness).unwrap();
-    assert!(has_drain(generator.base()));
-    generator.exclude_implicit_node_faults();
-    assert!(!has_drain(generator.base()));
+fn real_platform_gets_no_generated_faults_of_nodes() {
+    for file in [SCENARIO, "tests/files/nodes.k8s.yaml"] {
+        assert!(has_drain(open(file), Target::Simulation), "{file}");
+        assert!(!has_drain(open(file), Target::Real), "{file}");
+    }
 }
 
 #[test]

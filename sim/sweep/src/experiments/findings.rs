@@ -90,7 +90,7 @@ pub(super) fn save(
     row.faults.extend(id.faults.iter().map(ToString::to_string));
 
     let base = &source.testbed.base().scenario;
-    let prefix = if base.is_generated() { "" } else { &base.name };
+    let prefix = if base.is_starter { "" } else { &base.name };
     let experiment = record.summary.experiments.last().map_or("startup", |it| &it.name);
     let name = format!("{prefix} {experiment}");
     let saved = job.plan(source).and_then(|run| {

@@ -17,9 +17,9 @@ use serde::de::DeserializeOwned;
 use squall_host::Mutex;
 
 use super::deadlock::Detector;
-use super::{
-    ChildFailure, ChildOutcome, ChildSettings, ForkError, Progress, Reporter, progress, sys,
-};
+use super::outcome::{ChildFailure, ChildOutcome, ChildSettings, ForkError};
+use super::progress::{self, Progress, Reporter};
+use super::sys;
 
 /// Number of output bytes retained per child. The tail is retained, because it holds the failure
 /// reason.

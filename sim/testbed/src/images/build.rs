@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use squall_container::images::{BuildSecret, BuildStep, ComposeBuild, ImageUnavailable};
 use squall_image::{BuildInput, BuildSession, ImageError, ImageFinder, UnpackedImage};
 
-use super::{context, unavailable};
+use super::context;
+use super::error::unavailable;
 
 /// Builds and unpacks an image. Returns `None` without an engine that has Compose.
 pub(super) fn run(

@@ -3,7 +3,7 @@
 
 mod fake_api;
 
-use squall_discovery::{DiscoveryOutcome, Examples, discover};
+use squall_discovery::{DiscoveryOutcome, Examples, Goal, Probes, discover, generate};
 use squall_record::Verdict;
 use squall_scenario::file::write::write;
 
@@ -44,13 +44,18 @@ fn run(mode: &str) -> (Verdict, String) {
             return (record.summary.verdict, record.summary.unsupported.concat());
         }
     };
-    let text = write(&discovery.scenario(&system, true).unwrap(), "");
+    let probes = Probes { discovery: Some(*discovery), upgrade: None };
+    let generated = |plan: &_, is_simulated| {
+        let goal = Goal { is_simulated, explores: false };
+        write(&generate(plan, &probes, goal).unwrap().scenario, "")
+    };
+    let text = generated(&system, true);
     assert!(!text.contains(PASSWORD) && text.contains("- set:"), "{text}");
 
     let real = |allows_writes| {
         let mut system = system.clone();
         system.permissions.allows_writes = allows_writes;
-        write(&discovery.scenario(&system, false).unwrap(), "")
+        generated(&system, false)
     };
     let reads = real(false);
     assert!(!reads.contains("name: write-") && !reads.contains("concurrent"), "{reads}");

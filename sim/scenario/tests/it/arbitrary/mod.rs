@@ -79,6 +79,8 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     negative_control: seed.map(|_| Vec::new()),
                     control: None,
                     unchecked_requests: Vec::new(),
+                    is_starter: false,
+                    next_version: None,
                     allow_failure,
                     finding: None,
                     system,

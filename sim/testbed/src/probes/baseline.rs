@@ -15,8 +15,13 @@ use squall_record::{FailedCheck, Selection, Summary, Verdict};
 use squall_runner::call_inventory::{CallSink, count_calls};
 use squall_runner::event_counts::{EventCountsSink, ServiceEvents};
 use squall_runner::{RunError, RunOptions};
+use squall_scenario::Scenario;
 
-use crate::{PlannedRun, Project, fingerprint, preliminary};
+use crate::planner::Planner;
+use crate::project::Project;
+use crate::request::{OpenError, Request, Target};
+use crate::run::PlannedRun;
+use crate::{fingerprint, preliminary};
 
 #[derive(Serialize, Deserialize)]
 struct Outcome {
@@ -27,24 +32,63 @@ struct Outcome {
     is_unsupported: bool,
 }
 
+/// Gives the project's generator the result of the baseline, if its faults depend on one.
+pub(crate) fn add(project: &mut Project) -> Result<(), OpenError> {
+    if !project.generator.needs_baseline(project.selection()) {
+        return Ok(());
+    }
+    if !project.is_real() {
+        project.check_sandbox()?;
+        let baseline = run(project)?;
+        project.generator.set_baseline(baseline);
+        project.generator.infer_leaders();
+        return Ok(());
+    }
+
+    let request = Request { target: Target::Simulation, ..project.planner.request.clone() };
+    let simulated = Project { planner: Planner::new(request), ..project.clone() };
+    let scenario = Scenario::clone(&project.base().scenario);
+    match simulated.with_scenario(scenario).and_then(|it| run(&it)) {
+        Ok(mut baseline) => {
+            if !std::mem::take(&mut baseline.events).is_empty() {
+                project.frontend().print(
+                    "note: failpoints are generated only in the simulation, so a seed may have other faults there",
+                );
+            }
+            project.generator.set_baseline(baseline);
+        }
+        Err(errors) if project.generator.measures_workload() => return Err(errors.into()),
+        Err(_) => project.frontend().print(
+            "note: the system cannot be simulated, so peers are derived only from its manifests",
+        ),
+    }
+    Ok(())
+}
+
 /// Runs the baseline unless it is cached, and prints a note if it does not pass.
-pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
-    let Project { generator, frontend, .. } = project;
-    let mut selection =
-        Selection { explore: false, branch: None, shift_steps: false, ..project.selection.clone() };
+fn run(project: &Project) -> Result<Baseline, Diagnostics> {
+    let generator = &project.generator;
+    let frontend = project.frontend();
+    let mut selection = Selection {
+        explore: false,
+        branch: None,
+        shift_steps: false,
+        ..project.selection().clone()
+    };
     let run = project.run(generator.plan(BASELINE_SEED, &selection)?.into_owned(), BASELINE_SEED);
     let file = &run.plan.scenario.file;
     let secrets = &run.plan.secrets;
     secrets.mask(&mut selection);
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));
-    let failover = project.selection.explore.then(|| generator.plan_failover(&selection));
+    let failover = project.selection().explore.then(|| generator.plan_failover(&selection));
     let failover = failover.flatten().map(|plan| project.run(plan, BASELINE_SEED));
-    let key = project.is_from_files.then(|| fingerprint::digest(&run.plan)).flatten();
+    let key =
+        project.planner.request.is_cacheable().then(|| fingerprint::digest(&run.plan)).flatten();
     let key = key.map(|digest| digest ^ u128::from(failover.is_some()));
 
     let status = "running the scenario without generated faults";
-    let execute = |run| preliminary::run(&**frontend, status, |_| simulate(run, generator));
+    let execute = |run| preliminary::run(frontend, status, |_| simulate(run, generator));
     let measure = || match failover.as_ref().map(execute) {
         Some(Ok(outcome)) if outcome.note.is_none() => Ok(outcome),
         // Only a run without the failover shows whether the scenario fails without faults.
@@ -62,7 +106,7 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
     })?;
 
     // Steps are shifted to repeat a known failure.
-    if let Some(note) = outcome.note.filter(|_| !project.selection.shift_steps) {
+    if let Some(note) = outcome.note.filter(|_| !project.selection().shift_steps) {
         let replay = replay.map(|line| format!("\n  {line}")).unwrap_or_default();
         frontend.print(&format!("note: {note}{replay}"));
     }

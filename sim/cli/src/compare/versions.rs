@@ -5,93 +5,69 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use squall_container::{ContainerImplementation, FileSource};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::Selection;
-use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
-
-use crate::{DefaultScenario, Frontend, OpenError, Project, Testbed, project};
+use squall_testbed::{OpenError, Project, Request, Testbed};
 
 /// Maximum number of paths listed in an error message.
 const LISTED_MAX: usize = 12;
 
 /// The scenario, planned with one of the two configuration versions being compared.
-pub struct ScenarioVersion {
+pub(super) struct ScenarioVersion {
     /// The version's path, as given by the caller.
-    pub name: String,
-    pub replaced_path: String,
-    pub testbed: Testbed,
+    pub(super) name: String,
+    pub(super) replaced_path: String,
+    pub(super) testbed: Testbed,
     source: FileSource,
 }
 
-/// Opens the scenario in `file` with each of two versions of a file or directory that it reads.
+/// Opens a request with each of two versions of a file or directory that it reads. If the scenario is generated,
+/// both get the one for `old`.
 ///
 /// # Errors
 ///
 /// Fails if the scenario reads neither version or both, or if they are identical or invalid. Errors
 /// refer to the path of the invalid version.
-pub fn open_versions(
-    file: &Path,
-    selection: &Selection,
+pub(super) fn open(
+    request: Request,
     [old, new]: [&Path; 2],
-    programs: &ProgramRegistry,
-    frontend: Arc<dyn Frontend>,
 ) -> Result<[ScenarioVersion; 2], OpenError> {
     check(old, new)?;
-    let (mut scenario, examples) = project::read_scenario(file, selection, programs, &*frontend)?;
-    // Unless the scenario requires discovery, the current files need not be valid.
-    if scenario.is_generated() {
-        let plan = project::plan(scenario.clone(), programs)?;
-        let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
-        let project = Project { examples, ..project };
-        if let Some(default) = DefaultScenario::discover(&project)? {
-            scenario = default.scenario(&project, true)?;
-            scenario.system.start_time = None; // each version has its own certificates
-        }
-    }
-
-    let directory = project::directory(file);
-    let plan = |source: &FileSource| {
-        let source = &source.clone().with_view(programs.source(directory).view().clone());
-        let manifest = ManifestSource::In(directory, source);
-        ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), programs)
-    };
+    let request = Request { findings: None, ..request };
 
     // The current files may be invalid; planning only needs to reveal which files are read.
-    let current = programs.permissions.source(directory);
-    let planned = plan(&current);
+    let current = FileSource::default();
+    let read = Project::read(Request { files: Some(current.clone()), ..request.clone() });
     let replaced_path = match replaced_path(current.files_read().keys(), old, new) {
         Ok(replaced_path) => replaced_path,
-        Err(unknown) => return Err(planned.err().unwrap_or_else(|| unknown.into()).into()),
+        Err(unknown) => return Err(read.err().unwrap_or_else(|| unknown.into()).into()),
     };
 
-    let version = |path: &Path| {
+    let version = |request: Request, path: &Path| {
         let source = FileSource::with_substitute(&replaced_path, path)
             .map_err(|error| Diagnostics::from(at(&replaced_path, error.to_string())))?;
-        let source = programs.permissions.confine(source, directory);
-        let plan = plan(&source).map_err(|Diagnostics(mut problems)| {
+        let project = Project::read(Request { files: Some(source.clone()), ..request });
+        let project = project.map_err(|Diagnostics(mut problems)| {
             let origins = problems.iter_mut().filter_map(|one| one.origin.as_mut());
             origins.for_each(|origin| *origin = source_origin(&source, origin));
             Diagnostics(problems)
         })?;
-        let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
-        if project.needs_discovery() {
-            let error =
-                at(path, "this version has a port for HTTP, but the current files have none");
+        if path == new && project.needs_discovery() {
+            let error = at(path, "this version has a port for HTTP, but the other has none");
             return Err(Diagnostics::from(error.help("write a scenario file")).into());
         }
-        let testbed = Testbed::open(project)?;
         Ok::<_, OpenError>(ScenarioVersion {
             name: path.display().to_string(),
             replaced_path: replaced_path.display().to_string(),
-            testbed,
+            testbed: Testbed::open(project)?,
             source,
         })
     };
 
-    let versions = [version(old)?, version(new)?];
+    let first = version(request, old)?;
+    let second = version(first.testbed.request(), new)?;
+    let versions = [first, second];
     if versions[0].source.files_read() == versions[1].source.files_read() {
         let message = format!(
             "this configuration is identical to `{old}` in all files that the system reads",
@@ -183,7 +159,7 @@ impl ScenarioVersion {
     /// Returns the services that run programs from the local machine. Their working directory
     /// contains the unmodified files on disk, so they see the compared version only where it is
     /// mounted or copied.
-    pub fn real_programs(&self) -> Vec<&str> {
+    pub(super) fn real_programs(&self) -> Vec<&str> {
         let units = self.testbed.base().outline.units.iter();
         let is_real = |program: &String| ContainerImplementation::from_name(program).is_real();
         let real = units.filter(|unit| unit.programs.iter().any(is_real));
@@ -191,7 +167,7 @@ impl ScenarioVersion {
     }
 
     /// Returns the ignored settings that only this version has: `gzip (new.conf:3)`.
-    pub fn ignored_settings(&self, other: &Self) -> Vec<String> {
+    pub(super) fn ignored_settings(&self, other: &Self) -> Vec<String> {
         let files = self.source.files_read();
         let others = other.source.files_read();
         let entries = self.testbed.base().outline.without_effect.iter();
