@@ -100,7 +100,10 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ("squall-view", &[]),
         ("squall-antithesis", &[]),
         ("squall-history", &["squall-record"]),
-        ("squall-learn", &["squall-record", "squall-yaml"]),
+        (
+            "squall-learn",
+            &["squall-check", "squall-host", "squall-record", "squall-scenario", "squall-yaml"],
+        ),
         ("squall-units", &["squall-yaml"]),
         ("squall-disk", &["squall-fault"]),
         ("squall-engine", &["squall-disk", "squall-fault", "squall-host"]),

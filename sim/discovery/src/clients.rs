@@ -39,16 +39,7 @@ pub(crate) fn all(
         set_host(&mut client, request.host.as_deref())?;
         clients.push(client);
     }
-    let workload = &found.workload;
-    let derived = workload.read_clients.clone() + &workload.write_clients;
-    if derived.is_empty() {
-        return Ok((clients, Vec::new()));
-    }
-    let mut text = format!("scenario: derived\nsystem: {{compose: unused}}\nclients:\n{derived}");
-    if !workload.invariants.is_empty() {
-        text += &format!("invariants:\n{}", workload.invariants);
-    }
-    let derived = Scenario::read(plan.scenario.file.clone(), &text)?;
+    let derived = found.workload.apply_to(Scenario::clone(&plan.scenario))?;
     for mut client in derived.clients {
         set_host(&mut client, found.workload_host.as_deref())?;
         clients.push(client);

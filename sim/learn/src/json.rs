@@ -1,11 +1,10 @@
 //! Searches JSON values, and selects from them as a scenario's JSON paths do.
 
-use std::fmt;
-
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// A path of keys and indexes. The step `*` selects all elements of an array.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct ValuePath(pub(crate) Vec<String>);
 
 impl ValuePath {
@@ -43,16 +42,6 @@ impl ValuePath {
     /// Returns the first value at the path that is not null.
     pub(crate) fn first<'a>(&self, json: &'a Value) -> Option<&'a Value> {
         self.select(json)?.into_iter().find(|value| !value.is_null())
-    }
-}
-
-impl fmt::Display for ValuePath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("$")?;
-        self.0.iter().try_for_each(|step| match step.parse::<u32>() {
-            Err(_) if step != "*" => write!(f, ".{step}"),
-            _ => write!(f, "[{step}]"),
-        })
     }
 }
 

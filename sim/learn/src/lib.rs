@@ -2,7 +2,7 @@
 //! uniquely marked items and read them back for the `set` checker.
 //!
 //! Both only suggest requests. Each one is sent to the system without faults, and only those that
-//! worked become scenario text.
+//! worked become clients.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -14,32 +14,42 @@
 //! | `access` | how clients authenticate |
 //! | `collection`, `read_back` | verify that a read returns every write |
 //! | `status` | finds the field that shows that an item is finished |
-//! | `render` | writes the scenario text |
+//! | `workload` | selects the clients and invariants for the verified requests |
+//! | `client`, `invariant` | their serializable forms, and the conversion to those of a scenario |
 
 #[cfg(test)]
 #[macro_use]
 extern crate squall_test_harness;
 
 mod access;
+mod client;
 mod collection;
 mod example;
+mod invariant;
 mod json;
 mod names;
 mod openapi;
 mod probe;
 mod read_back;
-mod render;
 mod replay;
 pub mod source;
 mod status;
 mod step;
 mod url;
+mod workload;
 
 #[cfg(test)]
 test_main!();
 
+use squall_host::Diagnostics;
+use squall_scenario::Scenario;
+use squall_scenario::file::client::check_all;
+use squall_yaml::FileProblems;
+
+pub use client::DerivedClient;
 pub use collection::{ProbeActivity, WRITES_PER_SAMPLE};
 pub use example::{ExampleRequest, ExampleResponse};
+pub use invariant::DerivedInvariant;
 pub use openapi::{ApiDocument, GENERATED_PASSWORD, MARKER_PREFIXES, derive, find};
 pub use replay::derive_from_examples;
 
@@ -55,14 +65,14 @@ pub trait ApiTransport: Send {
     fn start_activity(&mut self, _: ProbeActivity) {}
 }
 
-/// Scenario text: YAML list items, indented by two spaces. Contains no secret values.
+/// The derived clients and invariants, and what they cover. Contains no secret values.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct DerivedWorkload {
     /// Clients that change nothing.
-    pub read_clients: String,
+    pub read_clients: Vec<DerivedClient>,
     /// Clients that write, or that register a user.
-    pub write_clients: String,
-    pub invariants: String,
+    pub write_clients: Vec<DerivedClient>,
+    pub invariants: Vec<DerivedInvariant>,
     /// The write and the read of each collection, as in `POST /orders`.
     pub collections: Vec<(String, String)>,
     /// The names of the clients whose writes `invariants` check.
@@ -81,4 +91,30 @@ pub struct DerivedWorkload {
     pub notes: Vec<String>,
     /// Writes that were lost or duplicated without any fault.
     pub anomalies: Vec<String>,
+}
+
+impl DerivedWorkload {
+    /// Returns `base` with its clients and invariants replaced by the derived ones. The clients
+    /// that change nothing are first.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a scenario file cannot express one of the requests.
+    pub fn apply_to(&self, base: Scenario) -> Result<Scenario, Diagnostics> {
+        let mut problems = FileProblems::new(base.file.clone());
+        let mut clients = Vec::new();
+        for client in self.read_clients.iter().chain(&self.write_clients) {
+            clients.extend(problems.check(0, client.to_scenario()));
+        }
+        // An omitted client would cause further errors about the variables that it collects.
+        if problems.is_empty() {
+            check_all(&clients, &mut problems);
+        }
+        let clients = problems.finish(Some(clients))?;
+
+        let invariants = self.invariants.iter().cloned().map(Into::into).collect();
+        let mut scenario = Scenario { clients, invariants, ..base };
+        scenario.bind_invariants()?;
+        Ok(scenario)
+    }
 }

@@ -31,7 +31,7 @@ pub use document::ApiDocument;
 pub use find::find;
 
 use crate::probe::ApiProbe;
-use crate::render::{self, WorkloadSource};
+use crate::workload::{self, WorkloadSource};
 use crate::{ApiTransport, DerivedWorkload};
 
 /// Returns the clients that worked against the system. `variables` are the project's environment
@@ -53,6 +53,6 @@ pub async fn derive(
     let source =
         WorkloadSource { name: &document.source, origin: &document.origin, is_strict: true };
     let workload =
-        render::workload(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
+        workload::build(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
     DerivedWorkload { anomalies: probe.anomalies, ..workload }
 }

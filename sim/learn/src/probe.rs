@@ -248,7 +248,7 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
             request = request.header(header::COOKIE, cookies.join("; "));
         }
 
-        let (content_type, body) = match (step.encoding, scope.json(&step.encoded_body().1)) {
+        let (content_type, body) = match (step.encoding, scope.json(&step.encoded_body())) {
             (_, Value::Null) => return request.body(Vec::new()).ok(),
             (BodyEncoding::Form, Value::Object(fields)) => {
                 let fields = fields.iter();

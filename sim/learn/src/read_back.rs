@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use regex::Regex;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::ApiTransport;
 use crate::json::{ValuePath, scalars, to_text};
@@ -34,14 +35,14 @@ pub(crate) struct ReadBack {
     pub(crate) has_marked_items: bool,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub(crate) enum MarkerPath {
     Json(ValuePath),
     /// The name of the marked field, and a regular expression for its values in a text.
     Pattern(String, String),
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub(crate) enum Paging {
     None,
     /// A query parameter, and the number of the first page.
@@ -98,14 +99,6 @@ impl MarkerPath {
         if key.is_empty() { "value" } else { key }
     }
 
-    /// Returns the `value` of the scenario's operation.
-    pub(crate) fn to_json(&self) -> Value {
-        match self {
-            Self::Json(path) => json!(path.to_string()),
-            Self::Pattern(_, pattern) => json!({"all_matches": pattern}),
-        }
-    }
-
     /// Returns the values in a response, or `None` if an item lacks the field.
     pub(crate) fn select(&self, response: &ProbeResponse) -> Option<Vec<String>> {
         match self {
@@ -123,17 +116,6 @@ impl MarkerPath {
 impl Paging {
     pub(crate) fn is_list(&self) -> bool {
         !matches!(self, Self::ById(..))
-    }
-
-    /// Returns the value of the scenario key `paginate`.
-    pub(crate) fn to_json(&self) -> Option<Value> {
-        Some(match self {
-            Self::None => return None,
-            Self::Page(name, first) => json!({"page": name, "first": first}),
-            Self::Offset(name) => json!({"offset": name}),
-            Self::Cursor(name, next) => json!({"cursor": name, "next": next.to_string()}),
-            Self::ById(variable, _) => json!({"each": variable}),
-        })
     }
 }
 

@@ -20,7 +20,7 @@ use crate::access::ApiAccess;
 use crate::collection::{self, NOT_A_CREATION, TRIED_MAX, VerifiedCollection};
 use crate::names::is_in;
 use crate::probe::{ApiProbe, ProbeResponse};
-use crate::render::{self, WorkloadSource};
+use crate::workload::{self, WorkloadSource};
 use crate::{ApiTransport, DerivedWorkload, ExampleRequest};
 use exchange::Exchange;
 use flows::is_token;
@@ -83,7 +83,7 @@ pub async fn derive_from_examples(
     let notes = collections.iter().filter_map(login_note).collect();
     let source = WorkloadSource { name: "the examples", origin, is_strict: false };
     let workload =
-        render::workload(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
+        workload::build(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
     let read_paths = [usage.read_paths, write_paths.clone()].concat();
     DerivedWorkload { anomalies: probe.anomalies, write_paths, read_paths, ..workload }
 }

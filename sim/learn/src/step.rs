@@ -1,7 +1,8 @@
-//! A request template. The same template is sent during discovery and written to the scenario.
+//! A request template. The same template is sent during discovery and by the scenario's clients.
 
 use http::Method;
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use crate::json::{ValuePath, to_text};
 use crate::names::is_idempotency_key;
@@ -15,8 +16,9 @@ pub(crate) const BOUNDARY: &str = "squall-boundary";
 pub(crate) const UUID: &str = "00000000-0000-4000-8000-${digits12}";
 
 /// A step of a client's `login` or `flow`. Its strings may contain `${NAME}`.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub(crate) struct RequestStep {
+    #[serde(with = "method")]
     pub(crate) method: Method,
     /// The absolute path and the query.
     pub(crate) url: String,
@@ -37,7 +39,7 @@ pub(crate) struct RequestStep {
 }
 
 /// Forms are objects of strings, and text is a string.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub(crate) enum BodyEncoding {
     #[default]
     Json,
@@ -46,8 +48,8 @@ pub(crate) enum BodyEncoding {
     Text,
 }
 
-/// The forms of the scenario key `capture`.
-#[derive(Clone, Debug, PartialEq)]
+/// Where a capture finds its value.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub(crate) enum CaptureSource {
     Json(ValuePath),
     /// A name, and a pattern for a part of the value.
@@ -55,21 +57,6 @@ pub(crate) enum CaptureSource {
     Body(String),
     Cookie(String),
     Value(String),
-}
-
-impl CaptureSource {
-    pub(crate) fn to_json(&self, variable: &str) -> Value {
-        match self {
-            Self::Json(path) => json!({"json": path.to_string(), "as": variable}),
-            Self::Header(name, None) => json!({"header": name, "as": variable}),
-            Self::Header(name, Some(part)) => {
-                json!({"header": name, "regexp": part, "as": variable})
-            }
-            Self::Body(pattern) => json!({"regexp": pattern, "as": variable}),
-            Self::Cookie(name) => json!({"cookie": name, "as": variable}),
-            Self::Value(template) => json!({"value": template, "as": variable}),
-        }
-    }
 }
 
 impl RequestStep {
@@ -98,6 +85,20 @@ impl RequestStep {
         Some(value)
     }
 
+    /// Returns a copy in which a repeated header has only its last value, because the headers in a
+    /// scenario file are a mapping.
+    pub(crate) fn with_unique_headers(&self) -> Self {
+        let mut headers: Vec<(String, String)> = Vec::new();
+        for (name, value) in self.headers.iter().cloned() {
+            match headers.iter_mut().find(|(other, _)| *other == name) {
+                Some((_, earlier)) => *earlier = value,
+                None => headers.push((name, value)),
+            }
+        }
+        let preceding = self.preceding.iter().map(Self::with_unique_headers).collect();
+        Self { headers, preceding, ..self.clone() }
+    }
+
     /// Returns true if a client would continue after `response`.
     pub(crate) fn accepts(&self, response: &ProbeResponse) -> bool {
         let (min, max) = self.statuses.unwrap_or((200, 299));
@@ -110,8 +111,8 @@ impl RequestStep {
             && self.captures.iter().all(|(_, source)| response.extract(source).is_some())
     }
 
-    /// Returns the scenario key for the body, and its value.
-    pub(crate) fn encoded_body(&self) -> (&'static str, Value) {
+    /// Returns the body, with the parts of a multipart form joined into a string.
+    pub(crate) fn encoded_body(&self) -> Value {
         let part = |(name, value): (&String, &Value)| {
             let value = value.as_str().unwrap_or_default();
             format!(
@@ -119,13 +120,11 @@ impl RequestStep {
             )
         };
         match self.encoding {
-            BodyEncoding::Json => ("json", self.body.clone()),
-            BodyEncoding::Form => ("form", self.body.clone()),
-            BodyEncoding::Text => ("body", self.body.clone()),
+            BodyEncoding::Json | BodyEncoding::Form | BodyEncoding::Text => self.body.clone(),
             BodyEncoding::Multipart => {
                 let parts =
                     String::from_iter(self.body.as_object().into_iter().flatten().map(part));
-                ("body", format!("{parts}--{BOUNDARY}--\r\n").into())
+                format!("{parts}--{BOUNDARY}--\r\n").into()
             }
         }
     }
@@ -140,30 +139,23 @@ impl RequestStep {
     pub(crate) fn name(&self) -> String {
         format!("{} {}", self.method, path_only(&self.url))
     }
+}
 
-    /// Returns the keys of the step in a scenario.
-    pub(crate) fn keys(&self) -> Map<String, Value> {
-        let headers = self.headers.iter().map(|(name, value)| (name.clone(), json!(value)));
-        let captures = self.captures.iter().map(|(name, source)| source.to_json(name));
-        let (body_key, body) = self.encoded_body();
-        let mut expect = Value::Null;
-        if let Some((min, max)) = self.statuses {
-            expect["status"] = if min == max { json!(min) } else { json!(format!("{min}-{max}")) };
-        }
-        if let Some(url) = &self.final_url {
-            expect["url"] = json!(url);
-        }
-        let keys = [
-            ("url", Some(json!(self.url))),
-            ("headers", (!self.headers.is_empty()).then(|| headers.collect())),
-            (
-                "auth",
-                self.basic_auth.as_ref().map(|(user, pass)| json!({"user": user, "pass": pass})),
-            ),
-            (body_key, (!body.is_null()).then_some(body)),
-            ("capture", (!self.captures.is_empty()).then(|| captures.collect())),
-            ("expect", (!expect.is_null()).then_some(expect)),
-        ];
-        keys.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+/// Serializes a method as its name.
+mod method {
+    use http::Method;
+    use serde::{Deserialize, Deserializer, Serializer, de};
+
+    pub(super) fn serialize<S: Serializer>(
+        method: &Method,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(method.as_str())
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Method, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
     }
 }

@@ -178,7 +178,7 @@ impl ApiOperation {
     }
 }
 
-/// Returns true if `text` is safe in a URL and in scenario text, where `${` starts a placeholder.
+/// Returns true if `text` is safe in a URL and in a request template, where `${` starts a placeholder.
 pub(crate) fn is_path(text: &str) -> bool {
     text.starts_with('/')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "/{}-_.~:@".contains(c))

@@ -40,7 +40,7 @@ async fn get_writes_letter_keys_path_prefixes_and_sign_ups_are_derived() {
         curl -H 'Authorization: Bearer Stale0123456789' a/users/1";
     for (script, part) in [
         ("curl a/range; curl a/push/x", r#"write_paths: ["/push/x"]"#),
-        ("curl a/range; curl a/app/x", r#"write_clients: """#),
+        ("curl a/range; curl a/app/x", "write_clients: []"),
         // The prefix is also the name of a cookie, and the password resembles an id.
         ("curl a/app/notes -d 'pass=horse-7&t=x'; curl a/show/z?pass=horse-7", "/show/${item_0}?"),
         (sign_up, "Bearer ${token"),

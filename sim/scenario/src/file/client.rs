@@ -1,5 +1,6 @@
 //! `clients`: the HTTP requests that a scenario sends, and their rate.
 
+mod check;
 mod environment;
 mod extract;
 mod flow;
@@ -23,9 +24,10 @@ use flow::{RawFlowStep, RawRequest, RawTexts};
 use operation::RawOperation;
 use response::RawResponseCheck;
 
+pub use check::check_all;
 pub use environment::{ClientEnvironment, is_environment_name};
 pub use extract::ResponseExtractor;
-pub use flow::{BodyTemplate, FlowRequest, FlowStep};
+pub use flow::{BodyTemplate, FlowRequest, FlowStep, absolute_url, header};
 pub use operation::{OperationTemplate, OperationValue};
 pub use pagination::{PAGES_MAX, Pagination};
 pub use response::{CaptureSource, ResponseCapture, ResponseCheck, StatusRange};
@@ -104,9 +106,14 @@ const NO_EFFECT: [StatusRange; 1] = [StatusRange(400, 499)];
 impl ScenarioClient {
     /// Creates a client that repeats one request, with default settings.
     pub fn new(name: Located<String>, request: FlowRequest, pace: RequestPace) -> Self {
+        Self::with_flow(name, vec![FlowStep::Request(Box::new(request))], pace)
+    }
+
+    /// Creates a client that repeats `flow`, with default settings. `flow` must contain a request.
+    pub fn with_flow(name: Located<String>, flow: Vec<FlowStep>, pace: RequestPace) -> Self {
         Self {
             name,
-            flow: vec![FlowStep::Request(Box::new(request))],
+            flow,
             login: Vec::new(),
             generated: RequestVariables::default(),
             environment: ClientEnvironment::default(),
@@ -493,7 +500,8 @@ fn templates(requests: &[RawRequest]) -> Vec<TemplateSource> {
     templates
 }
 
-fn header_name(name: &str) -> Result<HeaderName, InvalidValue> {
+/// Parses the name of a header.
+pub fn header_name(name: &str) -> Result<HeaderName, InvalidValue> {
     HeaderName::try_from(name).map_err(|_| {
         let message = format!("`{name}` is not a valid header name");
         InvalidValue::new(message, "use letters, digits and `-`")

@@ -101,6 +101,26 @@ impl ScenarioClient {
         self.templates().iter().any(|one| one.text.contains("${"))
     }
 
+    /// Returns the names of all variables that the requests use.
+    pub fn placeholder_names(&self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for source in self.templates() {
+            for piece in template::pieces(&source.text).unwrap_or_default() {
+                if let TemplatePiece::Name(name) = piece {
+                    names.insert(name.to_owned());
+                }
+            }
+        }
+        names
+    }
+
+    /// Reports each placeholder that is malformed or undefined.
+    pub(super) fn check_placeholders(&self, problems: &mut FileProblems) {
+        for source in self.templates() {
+            check_template(&source, &self.generated.variables, problems);
+        }
+    }
+
     /// Returns the names of the environment variables that the requests use.
     pub fn environment_names(&self) -> BTreeSet<String> {
         let generated = variable_names(&self.generated.variables);

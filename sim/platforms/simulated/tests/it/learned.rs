@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use squall_learn::{DerivedWorkload, ExampleRequest, ExampleResponse, derive_from_examples};
+use squall_scenario::Scenario;
+use squall_scenario::file::write::write;
 
 use crate::common::{serialized_plan, simulate};
 use fake_app::FakeApp;
@@ -77,13 +79,28 @@ fn derive(mode: &str, examples: &[ExampleRequest]) -> DerivedWorkload {
         runtime.block_on(derive_from_examples(origin, examples, &[], &variables, &mut app));
     let text = format!("{workload:?}");
     assert!(!text.contains(PASSWORD) && !text.contains("Tok"), "{text}");
+    // Discovery returns the workload from a child process, as JSON.
+    let copy: DerivedWorkload =
+        serde_json::from_str(&serde_json::to_string(&workload).unwrap()).unwrap();
+    assert_eq!(scenario_text(&copy), scenario_text(&workload));
     workload
+}
+
+/// Returns the file of a scenario that runs `workload`.
+fn scenario_text(workload: &DerivedWorkload) -> String {
+    let text = "scenario: x
+system: {compose: compose.yaml, use: {test/app: app}}
+phases:
+  - {phase: before, for: 3s}
+  - {phase: crash, for: 5s, steps: [{kill: app, for: 1s}]}";
+    let base = Scenario::read("x.yaml".into(), text).unwrap();
+    write(&workload.apply_to(base).unwrap(), "")
 }
 
 /// Asserts that `set` has the result `passed` for each writer, and that no other check fails.
 #[track_caller]
 fn assert_run(mode: &str, workload: &DerivedWorkload, passed: bool) {
-    let DerivedWorkload { write_clients, invariants, writers, notes, .. } = workload;
+    let DerivedWorkload { writers, notes, .. } = workload;
     assert!(!writers.is_empty(), "{mode}: {notes:#?}");
     let directory = tempfile::tempdir().unwrap();
     let compose = format!(
@@ -91,17 +108,7 @@ fn assert_run(mode: &str, workload: &DerivedWorkload, passed: bool) {
     );
     std::fs::write(directory.path().join("compose.yaml"), compose).unwrap();
     std::fs::write(directory.path().join(".env"), format!("ADMIN_PASSWORD={PASSWORD}")).unwrap();
-    let text = format!(
-        "scenario: x
-system: {{compose: compose.yaml, use: {{test/app: app}}}}
-clients:
-{write_clients}
-phases:
-  - {{phase: before, for: 3s}}
-  - {{phase: crash, for: 5s, steps: [{{kill: app, for: 1s}}]}}
-invariants:
-{invariants}"
-    );
+    let text = scenario_text(workload);
     let plan = serialized_plan(directory.path(), &text, &[("app", fake_app::load)]);
     let record = simulate(&plan.unwrap_or_else(|error| panic!("{error}\n{text}")), 1);
     let (sets, others): (Vec<_>, Vec<_>) =
@@ -120,8 +127,8 @@ fn assert_contains(text: &str, parts: &[&str]) {
 fn one_curl_command_finds_a_lost_write() {
     let workload = derive("plain", &[curl("POST /orders", &[], r#"{"name":"x"}"#)]);
     assert_contains(
-        &workload.write_clients,
-        &["json: {name: 'squall${id}'}", "urlencoded", "$[*].name"],
+        &scenario_text(&workload),
+        &[r#"json: {name: "squall${id}"}"#, "urlencoded", "$[*].name"],
     );
     assert_run("plain", &workload, true);
     assert_run("lossy", &workload, false);
@@ -139,7 +146,7 @@ fn stale_or_unknown_token_is_captured_from_the_login() {
     });
     for workload in [&stale, &unknown] {
         let parts = ["$.access_token", "${ADMIN_PASSWORD}", "state: open", "paginate: {page: page"];
-        assert_contains(&workload.write_clients, &parts);
+        assert_contains(&scenario_text(workload), &parts);
     }
     assert_run("bearer pages", &stale, true);
 }
@@ -151,7 +158,7 @@ fn sign_up_without_a_login_uses_a_new_name_each_time() {
         curl("POST /orders", &[("authorization", "Bearer <token>")], r#"{"name": "x"}"#),
     ];
     let workload = derive("bearer shared", &examples);
-    assert_contains(&workload.write_clients, &["username: 'sq${id}'"]);
+    assert_contains(&scenario_text(&workload), &[r#"username: "sq${id}""#]);
     assert_run("bearer shared", &workload, true);
 }
 
@@ -171,11 +178,12 @@ fn forms_with_csrf_tokens_are_derived_and_their_rejections_are_not_lost_writes()
         examples.retain(|example| !example.body.is_empty());
         examples.iter_mut().for_each(|example| example.response = None);
         let copied = derive(mode, &examples);
+        let text = scenario_text(&copied);
         assert_contains(
-            &copied.write_clients,
-            &["all_matches", "confirmed_by", "url: '/notes/new'"],
+            &text,
+            &["all_matches", "confirmed_by", "url: http://localhost:8080/notes/new\n"],
         );
-        assert!(!copied.write_clients.contains("theme"), "{}", copied.write_clients);
+        assert!(!text.contains("theme"), "{text}");
         assert_run(&format!("{mode} flaky"), &copied, true);
     }
 }
@@ -202,7 +210,8 @@ fn test_suite_with_several_users_failures_updates_and_deletes_yields_its_collect
         ["write-orders", "write-lists", "write-lists-items"],
         "{workload:#?}"
     );
-    assert!(!workload.write_clients.contains("bob"), "{}", workload.write_clients);
+    let text = scenario_text(&workload);
+    assert!(!text.contains("bob"), "{text}");
     assert_contains(&workload.notes.join("\n"), &["first sends POST /signup, POST /login"]);
     let unchecked = Vec::from_iter(workload.unchecked.iter().map(ToString::to_string));
     assert_contains(
@@ -222,7 +231,7 @@ fn items_are_read_by_id_or_by_their_marked_key() {
     let body = "--b\r\nContent-Disposition: form-data; name=\"name\"\r\n\r\nx\r\n--b--\r\n";
     for example in [curl("POST /orders", &multipart, body), curl("PUT /kv/colour", &[], "red")] {
         let workload = derive("by-id", &[example]);
-        assert_contains(&workload.write_clients, &["paginate: {each: item_0}"]);
+        assert_contains(&scenario_text(&workload), &["paginate: {each: item_0}"]);
         assert_run("by-id", &workload, true);
     }
 }

@@ -210,17 +210,7 @@ impl RawRequest {
         let auth = self.auth.map(|auth| (auth.user.value, auth.pass.value));
 
         let paginate = self.paginate.and_then(|paginate| problems.check(line, paginate.read()));
-        match (&paginate, operation.as_ref().map(|operation| &operation.value)) {
-            (None, _) | (Some(Pagination::Each { .. }), Some(OperationValue::Output(_))) => {}
-            (_, Some(OperationValue::Output(ResponseExtractor::AllMatches(_)))) => {}
-            (_, Some(OperationValue::Output(ResponseExtractor::Json(path))))
-                if path.iter().any(|step| step == "*") => {}
-            _ => {
-                let message = "`paginate` needs an `operation` that reads the items of a page";
-                let help = "write for example `operation: {f: read, value: '$.items[*].name'}`";
-                problems.add_with_help(line, message, help);
-            }
-        }
+        problems.check(line, check_pagination(paginate.as_ref(), operation.as_ref()));
 
         let url = Located { line, value: url? };
         Some(FlowRequest { method, url, headers, body, capture, expect, operation, auth, paginate })
@@ -285,6 +275,26 @@ impl From<&FlowRequest> for RawRequest {
     }
 }
 
+/// Fails if a paginated request has no operation that reads the items of a page.
+pub(super) fn check_pagination(
+    paginate: Option<&Pagination>,
+    operation: Option<&OperationTemplate>,
+) -> Result<(), InvalidValue> {
+    match (paginate, operation.map(|operation| &operation.value)) {
+        (None, _) | (Some(Pagination::Each { .. }), Some(OperationValue::Output(_))) => Ok(()),
+        (_, Some(OperationValue::Output(ResponseExtractor::AllMatches(_)))) => Ok(()),
+        (_, Some(OperationValue::Output(ResponseExtractor::Json(path))))
+            if path.iter().any(|step| step == "*") =>
+        {
+            Ok(())
+        }
+        _ => Err(InvalidValue::new(
+            "`paginate` needs an `operation` that reads the items of a page",
+            "write for example `operation: {f: read, value: '$.items[*].name'}`",
+        )),
+    }
+}
+
 pub(super) fn to_yaml(json: &Value) -> YamlNode {
     squall_yaml::tree(json).unwrap_or_else(|error| unreachable!("JSON is valid YAML: {error}"))
 }
@@ -299,7 +309,8 @@ fn collect_strings(node: &YamlNode, strings: &mut Vec<Located<String>>) {
     }
 }
 
-fn absolute_url(text: &str, base_url: Option<&HttpUrl>) -> Result<HttpUrl, InvalidValue> {
+/// Parses an absolute URL, or appends a path to `base_url`.
+pub fn absolute_url(text: &str, base_url: Option<&HttpUrl>) -> Result<HttpUrl, InvalidValue> {
     match base_url {
         _ if !text.starts_with('/') => text.parse(),
         Some(base) => format!("{}{text}", base.to_string().trim_end_matches('/')).parse(),
@@ -310,7 +321,8 @@ fn absolute_url(text: &str, base_url: Option<&HttpUrl>) -> Result<HttpUrl, Inval
     }
 }
 
-fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), InvalidValue> {
+/// Parses the name and the value of a header.
+pub fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), InvalidValue> {
     let name = header_name(name)?;
     HeaderValue::try_from(value).map(|value| (name.clone(), value)).map_err(|_| {
         let help = "a header value must be one line of visible characters";

@@ -99,7 +99,12 @@ impl From<&OperationTemplate> for RawOperation {
 
 fn is_extractor(node: &YamlNode) -> bool {
     match &node.value {
-        YamlValue::Text(text) => text.starts_with('$') && !text.starts_with("${"),
+        YamlValue::Text(text) => is_json_path(text),
         value => matches!(value, YamlValue::Map(_)),
     }
+}
+
+/// Returns true if a scenario file reads `text` in an operation's `value` as a JSON path.
+pub(super) fn is_json_path(text: &str) -> bool {
+    text.starts_with('$') && !text.starts_with("${")
 }

@@ -94,9 +94,8 @@ pub(super) struct RawResponseCheck {
 
 impl RawResponseCheck {
     pub(super) fn read(self, problems: &mut FileProblems) -> ResponseCheck {
-        if let Some(url) = self.url.as_ref().filter(|url| !url.starts_with('/')) {
-            let help = "write the path without the host, such as `url: /home`";
-            problems.add_with_help(url.line, "`expect.url` must start with `/`", help);
+        if let Some(url) = &self.url {
+            problems.check(url.line, check_final_url(url));
         }
         let json = self.json.0.iter().filter_map(|(path, value)| {
             let JsonPath(steps) = problems.check(path.line, path.parse::<JsonPath>())?;
@@ -109,6 +108,14 @@ impl RawResponseCheck {
             body: self.body.map(|body| body.value),
         }
     }
+}
+
+pub(super) fn check_final_url(url: &str) -> Result<(), InvalidValue> {
+    if url.starts_with('/') {
+        return Ok(());
+    }
+    let help = "write the path without the host, such as `url: /home`";
+    Err(InvalidValue::new("`expect.url` must start with `/`", help))
 }
 
 impl From<&ResponseCheck> for RawResponseCheck {

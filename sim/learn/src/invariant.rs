@@ -1,0 +1,55 @@
+//! A derived invariant, and its conversion to the invariant of a scenario.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use squall_check::{FinishesInvariant, Invariant, SetInvariant};
+use squall_scenario::units::Time;
+use squall_yaml::SingleOrMany;
+
+/// A checker of one collection. Unlike an [`Invariant`], it can be deserialized from JSON.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+pub enum DerivedInvariant {
+    /// See [`SetInvariant`].
+    Set {
+        clients: Vec<String>,
+        lag: Duration,
+        allow_duplicates: bool,
+        allow_retry_duplicates: bool,
+    },
+    /// See [`FinishesInvariant`]. Without `within`, its default applies.
+    Finishes {
+        clients: Vec<String>,
+        id: String,
+        field: String,
+        value: String,
+        within: Option<Duration>,
+    },
+}
+
+impl From<DerivedInvariant> for Invariant {
+    fn from(invariant: DerivedInvariant) -> Self {
+        match invariant {
+            DerivedInvariant::Set { clients, lag, allow_duplicates, allow_retry_duplicates } => {
+                Self::from(SetInvariant {
+                    of: SingleOrMany(clients),
+                    lag: Some(Time(lag)),
+                    allow_duplicates,
+                    allow_preexisting: true,
+                    allow_retry_duplicates,
+                    allow_truncated_reads: true,
+                })
+            }
+            DerivedInvariant::Finishes { clients, id, field, value, within } => {
+                let within = within.map_or(FinishesInvariant::default().within, Time);
+                Self::from(FinishesInvariant {
+                    of: SingleOrMany(clients),
+                    id,
+                    field,
+                    value,
+                    within,
+                })
+            }
+        }
+    }
+}
