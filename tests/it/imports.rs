@@ -28,8 +28,9 @@ fn graph(sources: &BTreeMap<String, String>) -> Graph {
     let mut graph = Graph::new();
     for (module, code) in sources {
         let parent = module.rsplit_once("::").map(|(parent, _)| parent);
-        parent
-            .inspect(|it| drop(graph.entry((*it).to_owned()).or_default().insert(module.clone())));
+        if let Some(parent) = parent {
+            graph.entry(parent.to_owned()).or_default().insert(module.clone());
+        }
 
         for found in path.captures_iter(code).filter(|it| it[0].contains("::")) {
             let root = if &found[1] == "super" { parent.unwrap() } else { "crate" };

@@ -69,7 +69,7 @@ pub(crate) enum CliCommand {
     /// Test a project or a scenario, or replay a recorded run
     #[command(after_help = RUN_EXAMPLES, mut_arg("file", |arg| arg.help("A project's directory, a scenario, a Compose file, Kubernetes manifests (`-` for stdin), a Helm chart, or a record")))]
     Run(RunArgs),
-    /// Write a project's default scenario, or the scenario that a seed generates
+    /// Write a project's scenario, to commit it, or the scenario that a seed generates
     Init(InitArgs),
     /// Run scenarios with many seeds in parallel
     Sweep(Box<SweepArgs>),

@@ -62,7 +62,7 @@ pub(crate) fn run(args: &mut RunArgs, context: &Context) -> CommandResult {
     print_plan_notes(args, &testbed, plan);
     let fingerprint = replay::check_fingerprint(args, plan);
     print_hint(args, testbed.request_hint());
-    if plan.scenario.experiments().len() > 1 && !needs_one_run(args, plan) {
+    if !plan.scenario.experiments().is_empty() && !needs_one_run(args, plan) {
         return experiments::run(args, context, &testbed, &fingerprint, started);
     }
 
@@ -90,6 +90,11 @@ fn print_plan_notes(args: &RunArgs, testbed: &Testbed, plan: &ScenarioPlan) {
     }
     if args.run.selection.explore {
         testbed.notes().iter().for_each(|note| output.print_note(format_args!("note: {note}")));
+    } else if testbed.written().is_starter && args.run.selection.test.is_some() {
+        output.print_note(
+            "note: `--test` injects no faults; to run the command in each default experiment, \
+             pass the same options to `squall init`, and run the scenario that it writes",
+        );
     } else if testbed.has_budget() && args.run.selection.call_fault.is_none() {
         // Default phases have no line in the file.
         let mut phases = plan.scenario.phases.iter();
@@ -111,11 +116,10 @@ fn print_plan_notes(args: &RunArgs, testbed: &Testbed, plan: &ScenarioPlan) {
 /// Returns true if the experiments cannot be executed as separate runs.
 fn needs_one_run(args: &RunArgs, plan: &ScenarioPlan) -> bool {
     let selection = &args.run.selection;
-    args.on != PlatformKind::Simulation
-        || args.trace.is_some()
+    args.trace.is_some()
         || args.expect_trace.is_some()
         || args.run.expected.is_some()
-        || !selection.experiments.is_empty()
+        || (!selection.experiments.is_empty() && !args.keep_going)
         || selection.branch.is_some()
         || selection.shift_steps
         || plan.scenario.finding.is_some()
@@ -180,14 +184,14 @@ fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let Some(RequestHint { test_service }) = hint.filter(|_| is_shown) else { return };
     let tests = test_service.unwrap_or("SERVICE".to_owned());
     print_stderr(format_args!(
-        "help: test writes with --request 'curl -d BODY URL' or --test '{tests}: CMD' and `$SQUALL step`"
+        "help: test writes with --request 'curl -d BODY URL', or `squall init --test '{tests}: CMD'`"
     ));
 }
 
 /// Returns the command that saves the default scenario of the selected system.
 fn init_command(replay: &Replay) -> String {
     let selection = Selection { explore: false, branch: None, ..replay.selection.for_sweep() };
-    Replay { selection, seed: None, ..replay.clone() }.command("init")
+    Replay { selection, seed: None, ..replay.clone() }.command("init") + " --expand"
 }
 
 /// Reports and checks a discovery run in which no request worked, in place of the scenario's run.
@@ -220,10 +224,12 @@ fn report_discovery_run(
 
     let mut help = "help: no fault was injected; `--logs` prints all logs".to_owned();
     // The saved scenario would have none of the examples.
-    if args.run.selection.requests.is_empty() {
+    let has_examples = plan.scenario.default_experiments.iter().any(|it| !it.requests.is_empty());
+    if args.run.selection.requests.is_empty() && !has_examples {
         help += &format!(", and `{init}` writes a scenario in which you can set the requests");
     } else {
-        help += ", and `--test 'SERVICE: SCRIPT'` runs your own checks, with faults from `$SQUALL step`";
+        help +=
+            ", and `squall init --test 'SERVICE: SCRIPT'` runs your own checks in the experiments";
     }
     args.output.print_note(help);
 

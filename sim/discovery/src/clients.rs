@@ -6,9 +6,9 @@ use http::{HeaderValue, Method, header};
 use squall_check::Invariant;
 use squall_host::Diagnostics;
 use squall_record::Implementation;
+use squall_scenario::ScenarioPlan;
 use squall_scenario::file::client::{FlowRequest, StatusRange};
 use squall_scenario::file::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
-use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::{Discovery, SelectedRequest};
 
@@ -39,7 +39,7 @@ pub(crate) fn all(
         set_host(&mut client, request.host.as_deref())?;
         clients.push(client);
     }
-    let derived = found.workload.apply_to(Scenario::clone(&plan.scenario))?;
+    let derived = found.workload.apply_to(plan.scenario.without_load())?;
     for mut client in derived.clients {
         set_host(&mut client, found.workload_host.as_deref())?;
         clients.push(client);

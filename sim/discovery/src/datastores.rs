@@ -18,10 +18,9 @@ use crate::services::is_target;
 use crate::targets::{Replica, Target};
 
 impl ExperimentPlanner<'_> {
-    /// Returns true if the service stores writes that are read back.
+    /// Returns true if the service stores writes that may be checked.
     pub(crate) fn is_datastore(&self, unit: &OutlineUnit) -> bool {
-        self.found.datastores.contains_key(&unit.name)
-            && !self.found.workload.collections.is_empty()
+        self.found.datastores.contains_key(&unit.name) && self.may_write()
     }
 
     /// Returns the power losses and the replacement of a datastore, as far as other experiments do not

@@ -1,6 +1,7 @@
 //! Describes the default scenario.
 
 use squall_record::untrusted::{list_names, one_line, sentence};
+use squall_scenario::Scenario;
 use squall_scenario::file::HttpUrl;
 
 use crate::{Discovery, SelectedRequest};
@@ -14,8 +15,22 @@ const NAMED_MAX: usize = 2;
 const UNCHECKED_MAX: usize = 10;
 
 /// Returns a paragraph with the requests and what limits the result, and one with the details.
-pub(crate) fn describe(found: &Discovery) -> String {
-    let mut summary = vec![requests(found)];
+pub(crate) fn describe(found: &Discovery, written: &Scenario) -> String {
+    let mut summary = Vec::new();
+    if !written.is_starter {
+        summary.extend(written.description.iter().map(|it| it.replace('\n', " ")));
+    }
+    if found.has_examples || !written.has_own_load() {
+        summary.push(requests(found));
+    }
+    summary.extend(written.default_workload().map(|exec| {
+        let failures = if exec.tolerates_faults {
+            "It must succeed even during a fault"
+        } else {
+            "Its failures between a fault and the recovery are not checked"
+        };
+        format!("Repeats `{}` in {}. {failures}.", exec.label(), exec.target.value)
+    }));
     summary.extend(found.notes.iter().cloned());
     let details = found.requests.iter().map(|SelectedRequest { url, host, services, .. }| {
         let host = host.as_ref().map(|host| format!(" (Host: {host})")).unwrap_or_default();

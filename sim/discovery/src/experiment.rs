@@ -42,8 +42,14 @@ impl ExperimentPlanner<'_> {
     pub(crate) fn no_faults(&self) -> ScenarioPhase {
         let mut phase = experiment("no faults", PhaseLength::For(NO_FAULTS));
         let all = Comparison::read("100%", QuantityKind::Share).map(ExpectedQuantity::Success);
-        phase.expect.extend(all.map(|quantity| PhaseExpectation { line: 0, quantity }));
+        if self.has_requests() {
+            phase.expect.extend(all.map(|quantity| PhaseExpectation { line: 0, quantity }));
+        }
         phase
+    }
+
+    pub(crate) fn has_requests(&self) -> bool {
+        self.clients.iter().any(|it| !it.idle)
     }
 
     /// Writes may be rejected here, but those that are acknowledged must not overwrite each other.
@@ -81,8 +87,17 @@ impl ExperimentPlanner<'_> {
 
     /// Returns the step that changes the load of the writers, if there are any.
     pub(crate) fn set_writers(&self, at: Duration, load: LoadChange) -> Option<ScenarioStep> {
-        let loads = Vec::from_iter(self.found.workload.writers.iter().map(|it| (it.clone(), load)));
+        let own = self.plan.scenario.clients.iter().filter(|client| {
+            !client.idle && client.requests().any(|request| !request.method.is_safe())
+        });
+        let names = self.found.workload.writers.iter().chain(own.map(|it| &it.name.value));
+        let loads = Vec::from_iter(names.map(|it| (it.clone(), load)));
         (!loads.is_empty()).then(|| step(at, StepAction::Load(loads)))
+    }
+
+    /// Returns true if a check may depend on the values that the load writes.
+    pub(crate) fn may_write(&self) -> bool {
+        !self.found.workload.collections.is_empty() || self.plan.scenario.has_own_load()
     }
 
     /// Returns the longest startup time of these services.

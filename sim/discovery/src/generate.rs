@@ -4,7 +4,7 @@ use squall_host::Diagnostics;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
 
-use crate::{Discovery, TrialResults, Upgrade};
+use crate::{Discovery, TrialResults, Upgrade, own_load};
 
 /// The results of the runs that precede the scenario.
 #[derive(Default)]
@@ -55,15 +55,24 @@ pub fn generate(
         None => Scenario::clone(&plan.scenario),
     };
 
-    if let Some(UpgradeProbes { plan, old, new }) = &probes.upgrade {
-        let nothing = Discovery::default();
-        let found = probes.discovery.as_ref().unwrap_or(&nothing);
-        let upgrade = Upgrade { plan, found, is_simulated: goal.is_simulated };
-        if goal.explores {
-            upgrade.add_to_exploration(&mut scenario, new);
-        } else {
-            scenario = upgrade.scenario(old, new);
-        }
+    let nothing = Discovery::default();
+    let found = probes.discovery.as_ref().unwrap_or(&nothing);
+    let upgrade = probes.upgrade.as_ref().map(|it| {
+        let upgrade = Upgrade { plan: &it.plan, found, is_simulated: goal.is_simulated };
+        (upgrade, &it.old, it.new.except(&plan.scenario.clients))
+    });
+    if let Some((upgrade, old, new)) = upgrade.as_ref().filter(|_| !goal.explores) {
+        scenario = upgrade.scenario(old, new);
+    }
+    own_load::repeat_command(&mut scenario, plan, &found.command);
+
+    if goal.explores && probes.discovery.is_some() {
+        scenario.replace_experiments();
+        scenario.roles.clone_from(&plan.scenario.roles);
+        scenario.system.discard_unsynced = plan.scenario.system.discard_unsynced;
+    }
+    if let Some((upgrade, _, new)) = upgrade.as_ref().filter(|_| goal.explores) {
+        upgrade.add_to_exploration(&mut scenario, new);
     }
 
     let omits_node_faults = !goal.is_simulated && scenario.exclude_implicit_node_faults();
@@ -80,7 +89,7 @@ fn with_default_experiments(
     goal: Goal,
 ) -> Result<Scenario, Diagnostics> {
     let mut scenario = found.scenario(plan, goal.is_simulated)?;
-    if !goal.is_simulated {
+    if !goal.is_simulated && !plan.scenario.has_own_load() {
         check_reachable(&scenario)?;
     }
 
@@ -91,12 +100,6 @@ fn with_default_experiments(
     if has_secret || found.has_examples {
         plan.conceal_requests(&mut scenario, squall_learn::GENERATED_PASSWORD);
     }
-
-    if goal.explores {
-        scenario.replace_experiments();
-        scenario.roles.clone_from(&plan.scenario.roles);
-        scenario.system.discard_unsynced = plan.scenario.system.discard_unsynced;
-    }
     Ok(scenario)
 }
 
@@ -106,8 +109,8 @@ fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
     match (&scenario.system.manifests, urls.find(|url| url.host != "localhost")) {
         (SystemManifests::Kubernetes(_), Some(url)) => {
             let message = format!("clients cannot reach {} from outside a real cluster", url.host);
-            let help = "run `squall init`, add `forward: {8080: svc/NAME:PORT}` under `system`, and \
-                        request http://localhost:8080";
+            let help = "run `squall init --expand`, add `forward: {8080: svc/NAME:PORT}` under `system`, \
+                        and request http://localhost:8080";
             Err(scenario.diagnostic(0, message).help(help).into())
         }
         _ => Ok(()),

@@ -1,8 +1,9 @@
-//! Generates the default scenario of a system that has no scenario file.
+//! Chooses the default experiments of a system, and those of an upgrade.
 //!
 //! Discovery is one simulated run without faults and with a fixed seed. A client tries the
-//! system's entry points, and the traffic shows which services each request reaches. The result is an
-//! ordinary scenario with one experiment per fault, so later stages need no special case.
+//! system's entry points, and the traffic shows which services each request reaches. The user's own load is
+//! observed in the same way. [`generate`] turns the results into an ordinary scenario with one experiment per
+//! fault, so later stages need no special case.
 //!
 //! | module | contents |
 //! |---|---|
@@ -10,6 +11,7 @@
 //! | `examples` | maps the examples of `--request` to entry points |
 //! | `run` | the discovery run, and the explanation if no request works |
 //! | `probe` | the client of that run |
+//! | `observe` | the run of the user's own clients and command |
 //! | `transport` | sends one request |
 //! | `crash_loop` | ends the run early if a container keeps crashing |
 //! | `startup_race` | delays services that start before their dependencies |
@@ -20,6 +22,7 @@
 //! | `negative_control` | the result if no request needs a datastore |
 //! | `generate` | decides which scenario runs, from the results of all probes |
 //! | `scenario`, `clients`, `description` | assemble the scenario |
+//! | `own_load` | adds the user's phases, clients and command to it |
 //! | `experiment` | builds the phase of one experiment |
 //! | `targets` | the services that experiments target, and their callers |
 //! | `services` | kills, partitions and redeploys |
@@ -39,9 +42,11 @@ mod examples;
 mod experiment;
 mod generate;
 mod negative_control;
+mod observe;
 mod operations;
 mod outages;
 mod outside;
+mod own_load;
 mod probe;
 mod replicas;
 mod run;
@@ -65,12 +70,14 @@ use squall_scenario::{ScenarioPlan, Secrets};
 
 pub use examples::{ExampleDocument, Examples};
 pub use generate::{GeneratedScenario, Goal, Probes, UpgradeProbes, generate};
+pub use observe::observe;
 pub use run::{DiscoveryOutcome, discover};
 pub use startup_race::StartupRace;
 pub use upgrades::{TrialResults, Upgrade};
 
 /// What a discovery run found. Contains no secrets.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Discovery {
     /// The selected requests. The first one reaches the most services.
     requests: Vec<SelectedRequest>,
@@ -79,6 +86,7 @@ pub struct Discovery {
     has_examples: bool,
     /// The `Host` header of the clients in `workload`, if it differs from the URL's.
     workload_host: Option<String>,
+    command: own_load::CommandTiming,
     /// The observed dependencies, as the calling and the called service.
     calls: BTreeSet<(String, String)>,
     /// The services that store written values, each with the files in which one was seen.

@@ -10,9 +10,15 @@ use crate::{Discovery, software};
 
 impl Discovery {
     /// Returns the datastores of which it is not known that a request needs one. Writes that are read back
-    /// cannot pass without the services that store them.
+    /// cannot pass without the services that store them. The user's `negative_control` takes precedence, and a
+    /// command has the default one.
     pub fn unproven_datastores(&self, plan: &ScenarioPlan) -> Vec<String> {
-        let is_proven = self.needs_datastores || !self.workload.collections.is_empty();
+        let written = &plan.scenario;
+        let is_proven = self.needs_datastores
+            || !self.workload.collections.is_empty()
+            || written.invariants.iter().any(|it| it.checks_history())
+            || written.negative_control.is_some()
+            || written.default_workload().is_some();
         if is_proven { Vec::new() } else { software::datastores(plan) }
     }
 
@@ -22,7 +28,7 @@ impl Discovery {
         let datastores = list_names(self.unproven_datastores(plan).into_iter(), NAMED_MAX);
         let entries = self.entry_points.iter().map(|entry| format!("\n  {entry}"));
         control.summary.notes = vec![format!(
-            "pass one request that uses {datastores}, as in `--request \"curl -d 'name=x' URL\"`. The entry points are:{}\nto run the experiments anyway, save them with `squall init` and delete `negative_control`",
+            "pass one request that uses {datastores}, as in `--request \"curl -d 'name=x' URL\"`. The entry points are:{}\nto run the experiments anyway, run `squall init` and add `negative_control: []`",
             String::from_iter(entries)
         )];
         control.requests.clear();

@@ -132,7 +132,7 @@ impl ExperimentPlanner<'_> {
     ) -> ScenarioPhase {
         let replicated = workloads.iter().filter(|it| self.is_replicated(it));
         let names = Vec::from_iter(replicated.map(|it| it.name.clone()));
-        if names.is_empty() {
+        if names.is_empty() || !self.has_requests() {
             return phase;
         }
         let quantity = ExpectedQuantity::ZeroDowntime(located(&names));

@@ -17,23 +17,21 @@ use squall_runner::call_inventory::CallSink;
 use squall_runner::evidence::Evidence;
 use squall_runner::journal::Journal;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
-use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, PhaseLength, ScenarioPhase};
+use squall_scenario::file::{PhaseLength, ScenarioPhase};
 use squall_scenario::{Scenario, ScenarioPlan, WorkloadClient};
 use tokio::time::Instant;
 
 use crate::entry::{self, EntryPoint};
+use crate::own_load::WARM_UP;
 use crate::probe::{CLIENT, ProbeResults, ProbedPath, Prober};
 use crate::replicas::Replicas;
 use crate::{Discovery, Examples, crash_loop, select, unsent, write_calls};
 
 /// The seed of every discovery run, so that a project has only one default scenario.
-const SEED: u64 = 1;
+pub(crate) const SEED: u64 = 1;
 
 /// Limit on the startup time that health checks and probes can extend the timeout to.
 const STARTUP_TIMEOUT_MAX: Duration = Duration::from_secs(600);
-
-/// The time before a test starts, in which servers without a health check can begin to listen.
-const TEST_DELAY: Duration = Duration::from_secs(20);
 
 const NO_HTTP: &str = "the tests got no plaintext HTTP/1 response";
 
@@ -80,7 +78,7 @@ pub fn discover(
     let state = Arc::new(DiscoveryState { traffic, ..DiscoveryState::default() });
     let entries = examples.entry_points(plan);
 
-    let mut scenario = Scenario::clone(&plan.scenario);
+    let mut scenario = plan.scenario.without_load();
     let replicas = Replicas::candidates(plan);
     scenario.description = None;
     scenario.roles = replicas.iter().flat_map(Replicas::roles).collect();
@@ -178,7 +176,7 @@ fn record_test(
     let workload = plan.scenario.phases.iter().find_map(|phase| phase.length.workload());
     let service = workload.map_or("", |workload| &workload.target.value);
     let mut scenario = Scenario::clone(&plan.scenario);
-    scenario.phases.insert(0, ScenarioPhase::new("warm-up", PhaseLength::For(TEST_DELAY)));
+    scenario.phases.insert(0, ScenarioPhase::new("warm-up", PhaseLength::For(WARM_UP)));
     let options = RunOptions { seed: SEED, ..RunOptions::default() };
     let (record, exchanges) = record_http(&with_scenario(plan, scenario), exec, &options)?;
     let requests = exchanges.iter().filter_map(|(sent, received)| parse_exchange(sent, received));
@@ -192,10 +190,10 @@ fn record_test(
 
 /// Returns the plan with this scenario, and the startup timeout that the manifests allow. It has no
 /// quiet period and no negative control, because its verdict is not used.
-fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
+pub(crate) fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
     (scenario.recovery, scenario.negative_control) = (None, Some(Vec::new()));
-    scenario.system.startup_timeout =
-        entry::declared_startup(plan).clamp(DEFAULT_STARTUP_TIMEOUT, STARTUP_TIMEOUT_MAX);
+    let declared = entry::declared_startup(plan).min(STARTUP_TIMEOUT_MAX);
+    scenario.system.startup_timeout = scenario.system.startup_timeout.max(declared);
     plan.with_reduced_scenario(scenario)
 }
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 use squall_fault::disk::UnsyncedDiscard;
 use squall_host::Diagnostics;
 use squall_record::UncheckedRequest;
-use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, ExitRule, PhaseLength, ScenarioPhase};
+use squall_scenario::file::{ExitRule, ScenarioClient, ScenarioPhase};
 use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::experiment::{ExperimentPlanner, SECOND, round_up};
 use crate::replicas::Replicas;
-use crate::{Discovery, clients, description};
+use crate::{Discovery, clients, description, own_load};
 
 /// The shortest warm-up in the simulation, and on a real platform.
 const WARM_UP_MIN: Duration = Duration::from_secs(2);
@@ -34,41 +34,60 @@ impl Discovery {
         // Only the simulation can infer a leader.
         found.replicas.retain(|it| is_simulated || !it.has_leader);
         let found = &found;
-        let (clients, invariants) = clients::all(plan, found)?;
+        let written = &*plan.scenario;
+        let (mut clients, mut invariants) = clients::all(plan, found)?;
+        let is_taken = |own: &&ScenarioClient| clients.iter().any(|it| it.name.value == *own.name);
+        if let Some(ScenarioClient { name, .. }) = written.clients.iter().find(is_taken) {
+            let message = format!("a client of the examples is also named `{}`", name.value);
+            return Err(written.diagnostic(name.line, message).help("rename yours").into());
+        }
+        clients.extend_from_slice(&written.clients);
+        invariants.extend_from_slice(&written.invariants);
+
+        let mut warm_up = found.warm_up(is_simulated);
+        if written.has_own_load() {
+            warm_up = warm_up.max(own_load::WARM_UP);
+        }
+        let mut phases = own_load::preparation(written, warm_up);
         let clusters = self.clusters();
         let planner = ExperimentPlanner { plan, found, clients: &clients, clusters, is_simulated };
-        let warm_up = PhaseLength::For(found.warm_up(is_simulated));
-        let mut phases = vec![ScenarioPhase::new("warm-up", warm_up)];
         phases.extend(planner.experiments());
+        phases.extend(written.phases.iter().filter(|it| it.is_experiment).cloned());
 
         let mut system = plan.scenario.system.clone();
         system.startup.extend(found.delays.iter().map(|(name, it)| (name.clone(), (*it).into())));
         system.startup_timeout =
-            round_up(found.system_startup * 2, SECOND).max(DEFAULT_STARTUP_TIMEOUT);
+            round_up(found.system_startup * 2, SECOND).max(system.startup_timeout);
+        let roles = found.replicas.iter().flat_map(Replicas::roles);
+        let roles = roles.filter(|role| written.roles.iter().all(|it| *it.name != *role.name));
         let mut scenario = Scenario {
-            description: Some(description::describe(found)),
+            description: Some(description::describe(found, written)),
             system,
+            default_experiments: None,
             allow_ineffective_faults: true,
             clients,
             phases,
             invariants,
             unchecked_requests: found.workload.unchecked.clone(),
-            roles: found.replicas.iter().flat_map(Replicas::roles).collect(),
-            ..Scenario::clone(&plan.scenario)
+            roles: written.roles.iter().cloned().chain(roles).collect(),
+            ..written.clone()
         };
         // A job may complete after the warm-up.
         let jobs = plan
             .outline
             .units
             .iter()
-            .filter(|it| !it.is_job && found.completed_jobs.contains(&it.name));
+            .filter(|it| !it.is_job && found.completed_jobs.contains(&it.name))
+            .filter(|it| written.exits.iter().all(|(name, _)| name.value != it.name));
         scenario.exits.extend(jobs.map(|it| (it.name.clone().into(), ExitRule::Allowed)));
-        if scenario.may_lose_power() {
+        if scenario.may_lose_power() && written.system.discard_unsynced == Default::default() {
             // One power loss must find every write that was acknowledged before it was synced.
             scenario.system.discard_unsynced = UnsyncedDiscard::All;
         }
         let tested = Vec::from_iter(found.unproven_datastores(plan).into_iter().map(Into::into));
-        scenario.negative_control = (!tested.is_empty()).then_some(tested);
+        if !tested.is_empty() {
+            scenario.negative_control = Some(tested);
+        }
         Ok(scenario)
     }
 
@@ -132,7 +151,7 @@ impl ExperimentPlanner<'_> {
         // Many systems fail a few requests in these, which must not hide other failures.
         all.extend(self.planned_operations(&redeployed));
 
-        let mut names = BTreeSet::new();
+        let mut names = BTreeSet::from_iter(self.plan.scenario.experiments());
         for phase in &mut all {
             let name = phase.name.value.clone();
             for number in 2.. {

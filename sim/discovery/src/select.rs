@@ -86,6 +86,7 @@ pub(crate) fn select(
         replicas: Vec::new(),
         needs_datastores: false,
         has_examples: false,
+        command: Default::default(),
         delays: BTreeMap::new(),
         withholds_writes: false,
         entry_points,

@@ -137,6 +137,16 @@ pub(crate) fn is_target(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
         && unit.programs.iter().any(|program| program != SKIPPED)
         // Killing a test suite would hide its exit status.
         && !plan.is_test_suite(&unit.name)
+        && !only_runs_commands(plan, unit)
+}
+
+/// Returns true for a service that exists only to run the user's commands or generated workload.
+fn only_runs_commands(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
+    let scenario = &plan.scenario;
+    let commands = scenario.exec_commands().chain(scenario.property_commands());
+    let generated = scenario.generated_workload.iter().map(|it| &it.service);
+    let mut hosts = commands.map(|it| &it.target).chain(generated);
+    hosts.any(|it| it.value == unit.name || unit.pods.contains(it)) && plan.is_idle(&unit.name)
 }
 
 pub(crate) fn partition(one: &[String], other: &[String], duration: Duration) -> ScenarioStep {

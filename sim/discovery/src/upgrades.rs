@@ -47,7 +47,7 @@ pub struct Upgrade<'a> {
 }
 
 /// The results of [`Upgrade::requests_trial`] or [`Upgrade::redeploy_trial`].
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TrialResults {
     /// Whether the system started, and reached the last phase.
     is_complete: bool,
@@ -71,7 +71,7 @@ impl Upgrade<'_> {
         let is_preparation = |phase: &ScenarioPhase| {
             !phase.is_experiment
                 && phase.explore.is_none()
-                && matches!(phase.length, PhaseLength::For(_) | PhaseLength::Requests(_))
+                && !matches!(phase.length, PhaseLength::Rollout { .. })
                 && !phase.steps.iter().any(|it| it.action.is_fault())
         };
         let count = scenario.phases.iter().take_while(|it| is_preparation(it)).count();
@@ -280,6 +280,13 @@ impl Upgrade<'_> {
 const TRIAL: &str = "trial";
 
 impl TrialResults {
+    /// Returns the results without those of the user's own clients, which are sent even if they fail.
+    pub(crate) fn except(&self, own: &[ScenarioClient]) -> Self {
+        let mut results = self.clone();
+        results.failed_clients.retain(|name, _| own.iter().all(|it| it.name.value != *name));
+        results
+    }
+
     pub fn new(record: &RunRecord) -> Self {
         let Some(phase) = record.summary.phases.iter().find(|it| it.name == TRIAL) else {
             return Self::default();

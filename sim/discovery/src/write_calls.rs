@@ -109,7 +109,8 @@ impl ExperimentPlanner<'_> {
     /// services share an experiment.
     pub(crate) fn call_faults(&self) -> Vec<ScenarioPhase> {
         let mut kinds = vec![ResponseLost, RequestLost, CalleeKilled, CallerKilled];
-        kinds.retain(|_| self.is_simulated && !self.found.workload.writers.is_empty());
+        let has_writers = !self.found.workload.writers.is_empty();
+        kinds.retain(|_| self.is_simulated && (has_writers || self.plan.scenario.has_own_load()));
         let calls = &self.found.write_calls;
         let all = kinds.into_iter().flat_map(|kind| calls.iter().map(move |call| (kind, call)));
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use squall_record::{FORMAT, MaskedOption, Selection, Signature};
 use squall_scenario::Scenario;
 use squall_scenario::file::write::write;
-use squall_scenario::file::{FailureSize, SavedFinding};
+use squall_scenario::file::{DefaultExperiments, FailureSize, SavedFinding};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{FindingFile, Source};
@@ -47,8 +47,7 @@ impl Source<'_> {
     pub fn change(&self, FindingFile { saved, scenario, .. }: &FindingFile) -> Option<String> {
         let now = self.facts(scenario);
         // Each release generates another scenario, so only these facts describe it.
-        let has_same_facts =
-            self.plan.scenario.is_starter && saved.measured_with.as_ref() == Some(&now);
+        let has_same_facts = self.written.is_starter && saved.measured_with.as_ref() == Some(&now);
         let is_same = has_same_facts || self.digests(scenario).contains(&saved.digest);
 
         let before = saved.measured_with.clone().unwrap_or_else(|| now.clone());
@@ -85,15 +84,29 @@ impl Source<'_> {
             let requests = scenario.clients.iter().flat_map(|it| it.requests());
             BTreeSet::from_iter(requests.map(|it| it.url.value.origin() + &it.name()))
         });
-        if self.plan.scenario.is_starter { &saved - &current } else { BTreeSet::new() }
+        if self.has_default_phases() { &saved - &current } else { BTreeSet::new() }
     }
 
     /// Returns the hashes that show how the system is tested to be unchanged. The first is the one to save.
     fn digests(&self, file: &Scenario) -> Vec<String> {
         let Selection { explore, call_fault, .. } = self.selection;
         let call_fault = call_fault.as_ref().map(ToString::to_string).unwrap_or_default();
-        let is_starter = self.plan.scenario.is_starter;
-        let texts = if is_starter { self.options_texts() } else { self.scenario_texts(file) };
+        let texts = match &self.written.default_experiments {
+            _ if self.written.is_starter => self.options_texts(),
+            Some(default) => {
+                let requests = self.selection.requests.iter().map(|it| &*it.masked);
+                let requests = String::from_iter(requests);
+                // An example may have a credential, which a hash could confirm.
+                let mut written = self.written.clone();
+                let workload = default.workload.clone();
+                written.default_experiments =
+                    Some(DefaultExperiments { workload, ..Default::default() });
+                Vec::from_iter(
+                    self.scenario_texts(written, file).into_iter().map(|it| it + &requests),
+                )
+            }
+            None => self.scenario_texts(Scenario::clone(&self.plan.scenario), file),
+        };
         let missing = String::from_iter(self.missing_requests(file));
         let digest = |text| xxh3_64(format!("{explore} {text}{call_fault}{missing}").as_bytes());
         texts.iter().map(|text| format!("{:016x}", digest(text))).collect()
@@ -113,8 +126,7 @@ impl Source<'_> {
 
     /// Returns the written scenario without the configuration of the system, which a fix may change. The first
     /// text has only the experiments of `file`, and its hash cannot confirm a guessed password.
-    fn scenario_texts(&self, file: &Scenario) -> Vec<String> {
-        let whole = Scenario::clone(&self.plan.scenario);
+    fn scenario_texts(&self, whole: Scenario, file: &Scenario) -> Vec<String> {
         let mut selected = whole.clone();
         if !file.experiments().is_empty() {
             selected.select_experiments(&file.experiments());

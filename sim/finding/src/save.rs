@@ -154,7 +154,7 @@ impl Source<'_> {
     /// Returns how to supply the credentials that the file of a concealed scenario omits, if it needs any.
     fn variables_help(&self, scenario: &Scenario, path: &Path) -> Option<String> {
         let Selection { setup, test, .. } = self.selection;
-        let has_options = self.plan.scenario.is_starter || !setup.is_empty() || test.is_some();
+        let has_options = self.has_default_phases() || !setup.is_empty() || test.is_some();
         // A finding that is near its source reads the passwords of its commands from that file.
         let is_near = directory(path) == directory(self.file)
             || crate::directory(self.file)

@@ -10,7 +10,7 @@ use squall_container::ProjectBoundary;
 use squall_host::Diagnostics;
 use squall_record::Selection;
 use squall_scenario::file::is_scenario;
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 use squall_view::output::FINDINGS;
 
 use crate::FindingFile;
@@ -24,6 +24,8 @@ pub struct Source<'a> {
     pub file: &'a Path,
     /// Its credentials must be masked.
     pub selection: &'a Selection,
+    /// The user's scenario. That of `plan` may have been generated from it.
+    pub written: &'a Scenario,
     pub plan: &'a ScenarioPlan,
     pub programs: &'a ProgramRegistry,
     /// Prints a note or a warning.
@@ -62,6 +64,11 @@ impl Source<'_> {
         let mut open = self.read_files(&|_| ()).unwrap_or_default();
         open.retain(|it| it.saved.accepted.is_none());
         LockedFindings { open, lock }
+    }
+
+    /// Returns true if Squall has chosen the phases, which may therefore differ in each release.
+    pub(crate) fn has_default_phases(&self) -> bool {
+        self.written.is_starter || self.written.default_experiments.is_some()
     }
 
     /// Returns the value of `finding.options`.

@@ -80,9 +80,9 @@ pub(crate) fn build(
         ),
         _ => format!("the writes were derived from {source}"),
     };
-    workload
-        .notes
-        .push(format!("{summary}; to change that, edit the scenario that `squall init` writes"));
+    workload.notes.push(format!(
+        "{summary}; to change that, edit the scenario that `squall init --expand` writes"
+    ));
     workload
 }
 

@@ -214,7 +214,8 @@ pub fn fault_step(CallFault { kind, call }: &CallFault) -> ScenarioStep {
 fn runs_workload(plan: &ScenarioPlan, service: &str) -> bool {
     let scenario = &plan.scenario;
     let phases = scenario.phases.iter().filter_map(|phase| phase.length.workload());
-    let steps = scenario.exec_commands().filter(|it| it.within.is_some() || it.driver.is_some());
+    let steps = scenario.exec_commands();
+    let steps = steps.filter(|it| it.within.is_some() || it.driver.is_some() || it.every.is_some());
     let pods = plan.outline.unit(service).map_or(&[][..], |unit| &unit.pods[..]);
     phases.chain(steps).any(|it| it.target.value == service || pods.contains(&it.target.value))
         || scenario.generated_workload.as_ref().and_then(|it| it.client_only()) == Some(service)

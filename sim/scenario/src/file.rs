@@ -8,6 +8,7 @@
 //! | `scenario`, `description`, `seed`, `expected` | `raw` |
 //! | `allow_failure` | `allow_failure` |
 //! | `finding`, `accepted` | `finding` |
+//! | `experiments`, `requests` | `default_experiments` |
 //! | `system` | [`system`] |
 //! | `variants` | `variant` |
 //! | `system.use` | [`program`] |
@@ -40,6 +41,7 @@
 
 mod allow_failure;
 pub mod client;
+mod default_experiments;
 pub mod expect;
 mod experiment;
 pub mod explore;
@@ -84,6 +86,7 @@ use squall_yaml::{FileProblems, YamlNode, YamlValue, parse};
 
 pub use allow_failure::KnownFailure;
 pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
+pub use default_experiments::DefaultExperiments;
 pub use expect::{ExpectedQuantity, LatencyPercentile, PhaseExpectation, RequestRun, ServingLayer};
 pub use explore::ExploreBudget;
 pub use finding::{FailureSize, SavedFinding};
@@ -106,7 +109,8 @@ pub use start_time::StartTime;
 pub use step::{
     AppliedDocuments, CallMessage, CallPattern, DocumentSource, DriverMode, EVENT_CALL,
     EVENT_CONTAINER, EVENT_PEER, ExecStep, Failpoint, FailpointEvent, FaultTargets, HealScope,
-    KubectlCommand, LinkEnd, Links, ScenarioStep, StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
+    KubectlCommand, LinkEnd, Links, REPEATED_TIMEOUT, ScenarioStep, StepAction, SyscallPattern,
+    WORKLOAD_TIMEOUT,
 };
 pub use system::{
     DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, ServiceCommand, StartMode, SystemSpec,
@@ -155,7 +159,9 @@ pub struct Scenario {
     pub generated_workload: Option<GeneratedWorkload>,
     /// Named roles, each resolved to a container when a step runs.
     pub roles: Vec<ScenarioRole>,
+    /// It may be empty only with `default_experiments`.
     pub phases: Vec<ScenarioPhase>,
+    pub default_experiments: Option<DefaultExperiments>,
     /// Invariants that are checked over the whole run.
     pub invariants: Vec<Invariant>,
     pub properties: Vec<ScenarioProperty>,
@@ -274,6 +280,7 @@ impl Scenario {
             generated_workload: None,
             roles: Vec::new(),
             phases: Vec::new(),
+            default_experiments: None,
             invariants: Vec::new(),
             properties: Vec::new(),
             default_properties: DefaultProperties::default(),
@@ -331,15 +338,9 @@ impl Scenario {
         })
     }
 
-    /// Returns the workloads of the phases and the commands of the `exec` steps, in file order.
+    /// Returns the workloads and the commands of the `exec` steps, in file order.
     pub fn exec_commands(&self) -> impl Iterator<Item = &ExecStep> {
-        self.phases.iter().flat_map(|phase| {
-            let steps = phase.steps.iter().filter_map(|step| match &step.action {
-                StepAction::Exec(exec) => Some(exec),
-                _ => None,
-            });
-            phase.length.workload().into_iter().chain(steps)
-        })
+        self.phases.iter().flat_map(ScenarioPhase::commands).chain(self.default_workload())
     }
 
     /// Returns the words of every command, each with the name for a variable that replaces its password.
@@ -368,14 +369,18 @@ impl Scenario {
                 }
             }
         }
+        let default = self.default_experiments.iter_mut().flat_map(|it| &mut it.workload);
+        all.extend(default.map(|exec| (TEST_PASSWORD, &mut exec.command)));
         all.extend(others.into_iter().map(|words| (COMMAND_PASSWORD, words)));
         all
     }
 
-    /// Returns the workloads of the phases, and then the top-level workload.
+    /// Returns the workloads of the phases, and then the top-level workload and the repeated commands.
     pub fn workloads(&self) -> impl Iterator<Item = &ExecStep> {
         let phases = self.phases.iter().filter_map(|phase| phase.length.workload());
-        phases.chain(self.exec_commands().filter(|exec| exec.is_top_level_workload()))
+        let steps = self.phases.iter().flat_map(ScenarioPhase::commands);
+        let steps = steps.filter(|exec| exec.is_top_level_workload() || exec.every.is_some());
+        phases.chain(steps).chain(self.default_workload())
     }
 
     /// Returns true if the scenario has a workload of any kind.

@@ -44,6 +44,18 @@ impl ScenarioPlan {
         }
     }
 
+    /// Returns true if the containers of the service or workload `name` only keep running.
+    pub fn is_idle(&self, name: &str) -> bool {
+        match &self.cluster {
+            PlannedSystem::Compose(system) => {
+                system.services.iter().any(|it| it.name == name && is_idle(&it.launch.args))
+            }
+            PlannedSystem::Kubernetes(system, _) => system.workloads.iter().any(|it| {
+                it.name == name && it.template.containers.iter().all(|one| is_idle(&one.args))
+            }),
+        }
+    }
+
     /// Returns true if the Compose service `name` is named like a test suite and may exit.
     pub fn is_test_suite(&self, name: &str) -> bool {
         let mut words = name.split(['-', '_', '.']);

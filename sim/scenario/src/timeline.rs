@@ -14,8 +14,8 @@ use crate::file::client::PAGES_MAX;
 use crate::file::load::ClientPaces;
 use crate::file::property::PROPERTY_TIMEOUT;
 use crate::file::{
-    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, Recovery, RequestPace, Scenario,
-    ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
+    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, REPEATED_TIMEOUT, Recovery,
+    RequestPace, Scenario, ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
 };
 use crate::units::Time;
 
@@ -186,7 +186,12 @@ fn overtime(scenario: &Scenario) -> Duration {
     let setup = scenario.system.setup.iter().map(|_| scenario.system.startup_timeout);
     let recovery = scenario.recovery.unwrap_or_default().with_detection_time(Duration::MAX);
     let quiet = [recovery.within.0, recovery.quiet(), Recovery::BACKOFF_MAX];
-    let ending = properties.chain(quiet).fold(Duration::ZERO, Duration::saturating_add);
+    // The last execution ends, and the command is then retried.
+    let repeated = scenario.exec_commands().filter(|exec| exec.every.is_some());
+    let repeated = repeated.map(|exec| exec.within.map_or(REPEATED_TIMEOUT, |time| time.0)).max();
+    let repeated = repeated.into_iter().flat_map(|limit| [limit, limit, recovery.within.0]);
+    let ending =
+        properties.chain(quiet).chain(repeated).fold(Duration::ZERO, Duration::saturating_add);
     // An experiment may end twice.
     let endings = ending.saturating_mul(1 + 2 * scenario.experiments().len() as u32);
     let lags = scenario.invariants.iter().filter_map(|one| Some(one.final_reads()?.lag?.0));

@@ -21,6 +21,24 @@ impl Test {
         }
     }
 
+    /// Returns true if the test has code that a scenario file would lack.
+    fn has_code(&self) -> bool {
+        !self.programs.is_empty()
+            || !self.workloads.is_empty()
+            || !self.checks.is_empty()
+            || self.functions.is_some()
+            || self.operations.is_some()
+            || !self.guests.values().all(|guest| program::is_portable(guest))
+    }
+
+    /// Returns true if a scenario file and the test's own invariants can express its runs without any change.
+    pub(crate) fn is_only_files(&self) -> bool {
+        let has_same_invariants = |read: &Scenario| read.invariants == self.scenario.invariants;
+        self.from_file.as_ref().is_some_and(has_same_invariants)
+            && !self.has_code()
+            && self.guests.is_empty()
+    }
+
     /// Returns the path of the finding, and makes it the scenario that the record replays.
     pub(crate) fn save_finding(
         &self,
@@ -28,13 +46,7 @@ impl Test {
         mut run: PlannedRun,
         record: &mut RunRecord,
     ) -> Option<PathBuf> {
-        let has_code = !self.programs.is_empty()
-            || !self.workloads.is_empty()
-            || !self.checks.is_empty()
-            || self.functions.is_some()
-            || self.operations.is_some()
-            || !self.guests.values().all(|guest| program::is_portable(guest));
-        let file = self.source().filter(|_| !has_code)?;
+        let file = self.source().filter(|_| !self.has_code())?;
         let mut scenario =
             Scenario { file: file.to_str()?.into(), ..Scenario::clone(&run.plan.scenario) };
         let base = rebase_path(".", Path::new("Cargo.toml"), &file);
@@ -48,9 +60,8 @@ impl Test {
         Scenario::read(scenario.file.clone(), &write(&scenario, "")).ok()?;
         run.plan = run.plan.with_reduced_scenario(scenario);
 
-        let selection = Selection::from_variant(self.variant.as_deref());
         let command = record.origin.test.clone().unwrap_or_default().to_string();
-        let source = testbed.source(&file, &selection);
+        let source = testbed.source(&file, &self.selection);
         let saved = source.save_run((&run.plan, record), None, (output::file_stem(), &command));
         let saved = saved
             .map_err(|why| TestOutput.print(&format!("note: no finding is saved: {why}")))

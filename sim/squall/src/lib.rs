@@ -105,6 +105,7 @@ mod budget;
 mod calls;
 mod client;
 mod cores;
+mod experiments;
 pub mod failure;
 pub mod fault;
 mod finding;

@@ -8,7 +8,6 @@ use std::time::Duration;
 use squall_compose::ComposeProject;
 use squall_container::FileSource;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::Selection;
 use squall_scenario::file::write::write;
 use squall_scenario::file::{Scenario, ScenarioStep, SystemManifests};
 use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan};
@@ -126,7 +125,7 @@ impl Test {
         }
 
         // Only the plan of the simulation shows which containers run the test's programs.
-        let request = self.request(programs, scenario);
+        let request = self.to_request(programs, scenario);
         let simulated = Project::read(Request { target: Target::Simulation, ..request.clone() });
         let mut project = match simulated {
             Ok(project) => project,
@@ -138,14 +137,14 @@ impl Test {
             project = Project::read(request)?;
         }
 
-        if project.needs_discovery() {
-            if has_additions {
+        if project.needs_discovery() || self.has_chosen_experiments() {
+            if has_additions && !self.has_chosen_experiments() {
                 let error = Diagnostic::at(
                     Origin::new(self.scenario.file.clone(), 0),
                     "cannot add faults, phases, invariants or settings to a default scenario",
                 );
                 return Err(Failure::Input(
-                    error.help("add a client, or write a scenario file with `squall init`").into(),
+                    error.help("add a client, or call `default_experiments`").into(),
                 ));
             }
         } else if explore {
@@ -160,7 +159,7 @@ impl Test {
     }
 
     /// Returns the request for a scenario of this test, on the selected platform.
-    pub(crate) fn request(&self, programs: &ProgramRegistry, mut scenario: Scenario) -> Request {
+    fn to_request(&self, programs: &ProgramRegistry, mut scenario: Scenario) -> Request {
         let mut directory = self.directory.clone().unwrap_or_default();
         if let Some(written) = &self.written_services {
             directory = written.path().to_owned();
@@ -175,7 +174,7 @@ impl Test {
         };
 
         let source = Source::Code(Box::new(code));
-        let selection = Selection::from_variant(self.variant.as_deref());
+        let selection = self.selection.clone();
         Request {
             target: if real::selected().is_some() { Target::Real } else { Target::Simulation },
             findings: self.source().map(|source| Findings { source, only: None }),
@@ -204,7 +203,20 @@ impl Test {
             report_error(&service.origin, message, "add it to the Compose file");
         }
 
-        if scenario.phases.is_empty() {
+        if self.has_chosen_experiments()
+            && (!faults.is_empty() || self.duration.is_some() || self.operations.is_some())
+        {
+            let message = "Squall chooses the faults and the duration of this test's experiments";
+            let help = "move `fault`, `faults`, `duration` and `operations` to another test";
+            report_error(&start, message.to_owned(), help);
+            return (scenario, problems);
+        }
+        if scenario.default_experiments.is_some() {
+            if std::mem::take(&mut scenario.is_starter) {
+                scenario.phases.clear();
+                scenario.description = None;
+            }
+        } else if scenario.phases.is_empty() {
             let ends = faults.iter().map(|(_, fault)| fault.end());
             let ends = ends.chain(self.operations.iter().flatten().map(|it| it.0.at));
             let recovery = scenario.invariants.iter().filter_map(|it| Some(it.recovery_time()?.0));

@@ -16,15 +16,14 @@ use std::sync::Arc;
 use squall_host::{Diagnostics, Origin};
 use squall_record::RunRecord;
 use squall_scenario::{ProgramRegistry, Scenario};
-use squall_testbed::{Frontend, PlannedRun, Project, RealPlatform, Request, Target, Testbed};
+use squall_testbed::{Frontend, PlannedRun, RealPlatform, Testbed};
 
 use crate::cores::Permit;
 use crate::images::Stderr;
 use crate::run::with_generated;
 use crate::{Failure, Fault, Test};
-use image::TestImage;
-use platform::to_diagnostics;
-pub(crate) use platform::{platform, selected};
+pub(crate) use image::TestImage;
+pub(crate) use platform::{platform, selected, to_diagnostics};
 
 impl Test {
     /// Runs one seed after another until one fails. Returns the record of the last one.
@@ -52,8 +51,7 @@ impl Test {
                 .take_while(|it| !it.is_empty())
                 .for_each(note);
         }
-        let request = Request { target: Target::Simulation, findings: None, ..testbed.request() };
-        let image = TestImage::build(self, Project::read(request)?.base())?;
+        let image = TestImage::of(self, testbed)?;
         let mut last = Err(Failure::NoSupportedFault);
         let mut first: Option<PlannedRun> = None;
 
@@ -66,9 +64,8 @@ impl Test {
             }
             let located = Vec::from_iter(faults.iter().map(|it| self.locate(it.clone())));
             let mut run = self.testbed(programs, &located, false)?.plan(Some(seed))?;
-            run.plan.image_replacements.clone_from(&image.replacements);
-            let first = first.get_or_insert_with(|| run.clone());
-            let mut run = run.with_controls_of(first);
+            image.apply(&mut run, first.as_ref());
+            first.get_or_insert_with(|| run.clone());
 
             let add_checks = self.attach_workloads(&mut run);
             let record = run

@@ -90,6 +90,7 @@ impl Test {
         if let Failure::Seed(failed) = &failure
             && failed.is_simulated()
             && failed.call.is_none()
+            && !self.has_chosen_experiments()
         {
             failed.print_summary();
         }
@@ -130,8 +131,8 @@ impl Test {
             );
         }
 
-        let default =
-            if platform.is_some() { self.seeds.start.range() } else { self.seeds.clone() };
+        let own = self.own_seeds();
+        let default = if platform.is_some() { own.start.range() } else { own };
         let seeds = match self.saved_seed {
             Some(seed) => seed.range(),
             None => seeds::select(default, env).map_err(Diagnostics::from)?,
@@ -144,6 +145,9 @@ impl Test {
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
 
         let mut result = match &platform {
+            _ if self.has_chosen_experiments() && !self.fails_each_call => {
+                self.run_experiments(platform.as_ref(), &testbed, seeds)
+            }
             Some(platform) => self.run_on_platform(platform, &programs, &testbed, &faults, seeds),
             None if self.fails_each_call => self.run_each_call(&testbed),
             None => self.run_in_parallel(&testbed, &faults, seeds.map(Job::from)),
@@ -179,8 +183,10 @@ impl Test {
         let Ok(programs) = self.registry(cases) else {
             return Failure::Seed(failed);
         };
-        let is_simulated = failed.is_simulated();
-        if shrinks && is_simulated && failed.call.is_none() {
+        // The search for failed experiments has reduced, traced and saved its result.
+        let is_searched = self.has_chosen_experiments() && !self.fails_each_call;
+        let is_repeatable = failed.is_simulated() && !is_searched;
+        if shrinks && is_repeatable && failed.call.is_none() {
             failed = self.shrink(&programs, failed);
         }
         let job = Job { seed: failed.seed, call: failed.call.clone() };
@@ -190,7 +196,7 @@ impl Test {
         let Ok(record) = &mut failed.cause else { return Failure::Seed(failed) };
         record.origin.test = Some(failed.replay.clone());
 
-        if is_simulated
+        if is_repeatable
             && let Ok(testbed) = test.testbed(&programs, &faults, false)
             && let Ok(run) = job.plan(&testbed)
         {
@@ -253,7 +259,7 @@ impl Test {
                 report: None,
                 finding: None,
                 saved_case: None,
-                has_other_seed: self.saved_seed.is_some() && !self.seeds.contains(&seed),
+                has_other_seed: self.saved_seed.is_some() && !self.own_seeds().contains(&seed),
                 call: None,
             }))),
         }
@@ -275,7 +281,7 @@ impl Test {
         let mut run = job.plan(testbed).map_err(|errors| errors.to_string())?;
         enter_namespace(&run);
         let check = self.attach_workloads(&mut run);
-        run.simulate_and_check(check).map_err(|error| chain(&error))
+        run.simulate_and_check(&run.options(), Arc::new(()), check).map_err(|error| chain(&error))
     }
 
     /// Adds the workloads to `run`. Returns a function that adds the checks to its record.
@@ -288,7 +294,7 @@ impl Test {
         move |record| self.add_checks(record, &slots)
     }
 
-    fn add_checks(&self, record: RunRecord, slots: &[WorkloadSlot]) -> RunRecord {
+    pub(crate) fn add_checks(&self, record: RunRecord, slots: &[WorkloadSlot]) -> RunRecord {
         let values: Option<Vec<WorkloadValue>> = slots.iter().map(WorkloadSlot::take).collect();
         let mut run = Run { seed: record.summary.seed, record, values: values.unwrap_or_default() };
         // If a value is missing, the record already reports which workload did not finish.
@@ -315,7 +321,7 @@ pub(crate) fn with_generated(
 }
 
 /// Returns an executor that shares the cores with the other tests.
-fn executor() -> Executor {
+pub(crate) fn executor() -> Executor {
     Executor {
         acquire: |held| Some(Box::new(Permit::acquire(held)?)),
         ..Executor::new(Arc::new(TestOutput))
@@ -323,7 +329,7 @@ fn executor() -> Executor {
 }
 
 /// Makes a child process the root of a user namespace, if the run has guests.
-fn enter_namespace(run: &PlannedRun) {
+pub(crate) fn enter_namespace(run: &PlannedRun) {
     if !run.plan.inputs.guests.is_empty() {
         squall_guest::become_root();
     }

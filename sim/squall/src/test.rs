@@ -20,6 +20,7 @@ use squall_host::launch::ProgramLoader;
 use squall_host::{
     Diagnostic, Diagnostics, Host, Origin, ProcessSpec, Program, ProgramInfo, Shutdown,
 };
+use squall_record::Selection;
 use squall_scenario::file::{self, ExitRule, Located, Recovery, StartMode, SystemManifests};
 use squall_scenario::{ProjectPermissions, Scenario};
 use tempfile::TempDir;
@@ -32,7 +33,7 @@ use crate::operation::Operation;
 use crate::phase::{self, Phase};
 use crate::program::{self, ProgramSource};
 use crate::run::{Run, RunCheck};
-use crate::seeds::{self, SeedSource};
+use crate::seeds::SeedSource;
 use crate::service::{self, Service};
 use crate::workload::{AsyncWork, Workload, WorkloadValue};
 
@@ -45,7 +46,8 @@ pub struct Test {
     pub(crate) scenario: Scenario,
     /// The scenario as it was read, if it is from a file.
     pub(crate) from_file: Option<Scenario>,
-    pub(crate) variant: Option<String>,
+    /// The options that the command line would have.
+    pub(crate) selection: Selection,
     /// The invariants that the scenario file and its findings can name.
     pub(crate) invariants: InvariantRegistry,
     /// The base directory of the files that the scenario refers to, or `None` if the system is
@@ -65,7 +67,8 @@ pub struct Test {
     pub(crate) functions: Option<Functions>,
     pub(crate) operations: Option<Vec<Operation>>,
     pub(crate) checks: Vec<(String, RunCheck)>,
-    pub(crate) seeds: Range<u64>,
+    /// `None` selects the default.
+    pub(crate) seeds: Option<Range<u64>>,
     /// The seed of a saved case. Such a test runs only this seed, and generates no further faults.
     pub(crate) saved_seed: Option<u64>,
     pub(crate) problems: Vec<Diagnostic>,
@@ -127,10 +130,10 @@ impl Test {
         match Scenario::open_as(path, variant, invariants) {
             Ok(scenario) => Self {
                 from_file: Some(scenario.clone()),
-                variant: variant.map(str::to_owned),
+                selection: Selection::from_variant(variant),
                 invariants: invariants.clone(),
                 directory: Some(directory(path)),
-                seeds: scenario.seed.map_or(seeds::DEFAULT, SeedSource::range),
+                seeds: scenario.seed.map(SeedSource::range),
                 ..Self::from_scenario(scenario)
             },
             Err(Diagnostics(problems)) => {
@@ -143,7 +146,7 @@ impl Test {
         Self {
             scenario,
             from_file: None,
-            variant: None,
+            selection: Selection::default(),
             invariants: InvariantRegistry::default(),
             directory: None,
             services: Vec::new(),
@@ -158,7 +161,7 @@ impl Test {
             functions: None,
             operations: None,
             checks: Vec::new(),
-            seeds: seeds::DEFAULT,
+            seeds: None,
             saved_seed: None,
             problems: Vec::new(),
             permissions: ProjectPermissions::default(),
@@ -420,8 +423,7 @@ impl Test {
     /// override this.
     #[track_caller]
     pub fn seeds(&mut self, seeds: impl SeedSource) -> &mut Self {
-        self.seeds = seeds.range();
-        if self.seeds.is_empty() {
+        if self.seeds.insert(seeds.range()).is_empty() {
             let message = "the seed range is empty";
             report_error(&mut self.problems, message, "write for example `0..50`");
         }

@@ -38,6 +38,14 @@ pub(crate) const MIGRATIONS: [Migration; FORMAT as usize - 1] = [
         finding: finding_2,
         earlier_scenario: |root| rename_programs(root, "installed", "real"),
     },
+    // Format 4 only adds optional keys to scenarios.
+    Migration {
+        record: |_| (),
+        sweep_line: |_| (),
+        case: |_| (),
+        finding: |_, _| (),
+        earlier_scenario: |_| (),
+    },
 ];
 
 fn record_1(record: &mut Value) {

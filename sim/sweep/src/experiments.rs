@@ -4,20 +4,25 @@
 //! |---|---|
 //! | `search` | decides which runs to execute |
 //! | `runs` | executes them in a pool |
+//! | `real` | executes one on Docker or Kubernetes |
 //! | `findings` | tries the saved findings, and saves the new ones |
 
 mod findings;
+mod real;
 mod runs;
 mod search;
 
+use std::path::Path;
+
 use squall_record::sweep::{FailureCounts, FindingStatus};
-use squall_record::{Experiment, ExperimentSet, Invocation, Replay, RunRecord, Verdict};
+use squall_record::{Experiment, ExperimentSet, Invocation, Replay, RunRecord, Selection, Verdict};
+use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
 
 use crate::{Executor, Stop, SweepScenario};
 use runs::PooledRuns;
 use search::Search;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct ExperimentSettings<'a> {
     pub seed: u64,
     /// Whether the search continues after a failure.
@@ -28,6 +33,37 @@ pub struct ExperimentSettings<'a> {
     pub traced_requests: fn(&RunRecord) -> Vec<usize>,
     /// The start of the replay commands.
     pub invocation: &'a Invocation,
+    /// Replaces the simulation. It has one run at a time, in this process.
+    pub platform: Option<&'a RealPlatform>,
+    /// Adds the programs of a Rust test to a run, in the process that executes it.
+    pub prepare: &'a dyn Fn(&mut PlannedRun),
+    /// Adds the results of a Rust test's checks to a record.
+    pub check: &'a (dyn Fn(RunRecord) -> RunRecord + Sync),
+    /// False if a scenario file cannot express the runs.
+    pub saves_findings: bool,
+}
+
+impl<'a> ExperimentSettings<'a> {
+    /// Returns the settings to simulate the experiments until one fails.
+    pub fn new(seed: u64, invocation: &'a Invocation) -> Self {
+        Self {
+            seed,
+            keeps_going: false,
+            records_exchanges: false,
+            traced_requests: |_| Vec::new(),
+            invocation,
+            platform: None,
+            prepare: &|_| (),
+            check: &|record| record,
+            saves_findings: true,
+        }
+    }
+
+    /// Returns the command that repeats a run on the same platform.
+    fn replay(&self, file: impl AsRef<Path>, selection: &Selection, seed: Option<u64>) -> Replay {
+        let run_options = self.platform.map(RealPlatform::options).unwrap_or_default();
+        Replay { run_options, ..self.invocation.replay(file, selection, seed) }
+    }
 }
 
 #[derive(Debug)]
@@ -40,6 +76,8 @@ pub struct ExperimentResults {
     /// The runs that have no result, because Squall failed.
     pub errors: Vec<(Replay, String)>,
     pub stop: Option<Stop>,
+    /// The reason for `stop` on a real platform.
+    pub platform_error: Option<PlatformError>,
 }
 
 /// Runs the experiments of `source`. `on_result` gets each result in order, and whether an earlier one has
@@ -51,8 +89,8 @@ pub fn run(
     on_result: &mut dyn FnMut(&Experiment, bool),
 ) -> ExperimentResults {
     let scenario = &source.testbed.base().scenario;
-    let names = scenario.experiments();
-    let series = plan_series(source);
+    let names = selected_names(source);
+    let series = plan_series(source, &names, settings.platform.is_none());
 
     let mut runs = PooledRuns::new(executor, source, settings, on_result);
     let mut search = Search::default();
@@ -60,7 +98,7 @@ pub fn run(
     let stop = (search.run(&mut runs, (&names, series), settings.seed, settings.keeps_going))
         .and_then(|()| findings::try_saved(&mut runs, &mut search, &mut saved))
         .err();
-    let (mut experiments, errors) = runs.finish();
+    let (mut experiments, errors, platform_error) = runs.finish();
 
     let mut findings = Vec::new();
     let mut rows = Vec::new();
@@ -120,17 +158,25 @@ pub fn run(
         add_new(&mut set.nondeterminism, summary.nondeterminism.clone());
     }
     set.scope.verified.take_if(|_| verdict != Verdict::Passed);
-    ExperimentResults { set, findings, series, errors, stop }
+    ExperimentResults { set, findings, series, errors, stop, platform_error }
 }
 
-/// Returns the names of the experiments in each series.
-fn plan_series(source: &SweepScenario) -> Vec<Vec<String>> {
+/// Returns the names of the experiments that `source` selects, by default all.
+pub fn selected_names(source: &SweepScenario) -> Vec<String> {
+    let selected = &source.selection.experiments;
+    let mut names = source.testbed.base().scenario.experiments();
+    names.retain(|name| selected.is_empty() || selected.contains(name));
+    names
+}
+
+/// Divides the experiments in `names` into series.
+fn plan_series(source: &SweepScenario, names: &[String], is_parallel: bool) -> Vec<Vec<String>> {
     let scenario = &source.testbed.base().scenario;
-    let phases = scenario.phases.iter().filter(|phase| phase.is_experiment);
+    let phases = scenario.phases.iter().filter(|it| it.is_experiment && names.contains(&it.name));
     let (alone, shared): (Vec<_>, Vec<_>) = phases.partition(|phase| phase.has_lasting_effect());
     let [alone, shared] =
         [alone, shared].map(|all| Vec::from_iter(all.iter().map(|it| it.name.value.clone())));
-    let width = if source.testbed.has_expensive_start() { 1 } else { 2 };
+    let width = if is_parallel && !source.testbed.has_expensive_start() { 2 } else { 1 };
     search::divide(&shared, &alone, width)
 }
 

@@ -1,4 +1,4 @@
-//! Reads the values of `--request`, and masks the credentials in options.
+//! Reads the examples of `--request` and `requests`, and masks the credentials in options.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -41,12 +41,17 @@ pub fn masked_option(value: &str) -> MaskedOption {
 }
 
 fn masked_request(value: &str) -> Option<String> {
-    let requests = parse_curl(value, &mut |_| Ok(String::new())).unwrap_or_default();
-    let requests = Vec::from_iter(requests.into_iter().chain(document_url(value)));
+    let requests = inline_requests(value);
     let secrets = credentials(&requests)?;
     let first = &requests.first()?.request;
     let path = first.path.split('?').next().unwrap_or_default();
     Some(format!("{} {}", first.method, secrets.masked(path)))
+}
+
+/// Returns the requests of a curl command or a URL, without the contents of their files.
+pub(crate) fn inline_requests(value: &str) -> Vec<SourceRequest> {
+    let requests = parse_curl(value, &mut |_| Ok(String::new())).unwrap_or_default();
+    Vec::from_iter(requests.into_iter().chain(document_url(value)))
 }
 
 fn masked_command(value: &str) -> Option<String> {
@@ -66,8 +71,12 @@ fn is_curl(value: &str) -> bool {
 }
 
 pub(crate) fn credentials(requests: &[SourceRequest]) -> Option<Secrets> {
-    let requests = requests.iter().map(|one| &one.request);
-    Secrets::of_requests(requests.map(|one| (&one.headers[..], [&*one.path, &*one.body])))
+    Secrets::of_requests(requests.iter().map(texts))
+}
+
+/// Returns the parts of a request that may have credentials.
+pub(crate) fn texts(one: &SourceRequest) -> (&[(String, String)], [&str; 2]) {
+    (&one.request.headers, [&one.request.path, &one.request.body])
 }
 
 impl ProjectExamples {
@@ -78,23 +87,37 @@ impl ProjectExamples {
             check_is_default_scenario(scenario, selection)?;
         }
         let mut read = Self::default();
-        let system = scenario.clone();
+        let system = scenario.without_load();
         let directory = planner.request.directory();
         let source = &planner.source();
+
+        let mut all = Vec::new();
+        for example in scenario.default_experiments.iter().flat_map(|it| &it.requests) {
+            let error = scenario.diagnostic(example.line, "invalid entry of `requests`");
+            all.push((example.value.clone(), directory, error));
+        }
         for (number, option) in (1..).zip(&selection.requests) {
             check_unmasked("--request", option)?;
-            let value = &option.value;
-            let invalid =
-                |error: String| Diagnostic::new(format!("invalid `--request` {number}: {error}"));
-            if read.add(value.trim(), source).map_err(invalid)? {
+            let error = Diagnostic::new(format!("invalid `--request` {number}"));
+            all.push((option.value.clone(), Path::new(""), error));
+        }
+
+        for (value, base, error) in all {
+            let invalid = |why: String| Diagnostic {
+                message: format!("{}: {why}", error.message),
+                ..error.clone()
+            };
+            if read.add(value.trim(), base, source).map_err(invalid)? {
                 continue;
             }
             let expected = "expected a curl command, an existing file, a URL or 'SERVICE: COMMAND'";
             let workload =
-                service_command(value).map_err(|_| invalid(expected.to_owned()).help(USAGE))?;
+                service_command(&value).map_err(|_| invalid(expected.to_owned()).help(USAGE))?;
+            let own = scenario.default_workload().map(|it| it.target.value.clone());
             let suites = scenario.test_services(&workload.command, directory, source).into_iter();
-            let active = suites.filter(|(_, is_active)| *is_active);
-            scenario.system.exclude.extend(active.map(|(name, _)| Located::<String>::from(name)));
+            let unused =
+                suites.filter(|(name, is_active)| *is_active && Some(name) != own.as_ref());
+            scenario.system.exclude.extend(unused.map(|(name, _)| Located::<String>::from(name)));
             let mut test = system.clone();
             test.use_test(workload, directory, source)?;
             read.examples.tests.push(planner.plan(test)?);
@@ -112,12 +135,13 @@ impl ProjectExamples {
         }
     }
 
-    /// Adds a value. Returns false if it is neither a curl command nor a URL nor a file.
-    fn add(&mut self, value: &str, source: &FileSource) -> Result<bool, String> {
-        let is_file = Path::new(value).is_file();
+    /// Adds a value whose paths are relative to `base`. Returns false if it is neither a curl command nor a URL
+    /// nor a file.
+    fn add(&mut self, value: &str, base: &Path, source: &FileSource) -> Result<bool, String> {
+        let is_file = base.join(value).is_file();
         let mut read = |path: &str| {
-            self.files.push(path.into());
-            read_file(Path::new(path), source).map_err(|error| format!("{path}: {error}"))
+            self.files.push(base.join(path));
+            read_file(&base.join(path), source).map_err(|error| format!("{path}: {error}"))
         };
         let document = if let Some(url) = document_url(value).filter(|_| !is_file) {
             ExampleDocument::Url(Box::new(url))
@@ -166,17 +190,20 @@ fn read_file(path: &Path, source: &FileSource) -> Result<String, String> {
 
 /// Fails if the examples would have no effect, because the scenario has another workload.
 fn check_is_default_scenario(scenario: &Scenario, selection: &Selection) -> Result<(), Diagnostic> {
-    if selection.test.is_some() {
-        let help = "to derive writes from the tests, pass them as `--request 'SERVICE: COMMAND'`";
-        return Err(Diagnostic::new("`--request` cannot be used with `--test`").help(help));
-    }
-    if scenario.is_starter {
+    if scenario.default_experiments.is_some() {
         return Ok(());
     }
-    let file = &scenario.file;
-    let message = format!("`--request` generates a scenario, so it cannot be used with {file}");
-    let help = "name the Compose file or the manifests instead: `squall run COMPOSE_FILE --request …`. \
-                To keep your scenario, copy the clients and invariants from \
-                `squall init COMPOSE_FILE --request … --output -` into it";
-    Err(Diagnostic::new(message).help(help))
+    if !scenario.is_starter {
+        let message =
+            format!("`--request` needs the default experiments, which {} lacks", scenario.file);
+        let help =
+            "add `experiments: default` to it, or name the Compose file or the manifests instead";
+        return Err(Diagnostic::new(message).help(help));
+    }
+    if selection.test.is_some() {
+        let help = "to use both, pass them to `squall init`; to derive writes from the tests, pass them as \
+                    `--request 'SERVICE: COMMAND'`";
+        return Err(Diagnostic::new("`--request` cannot be used with `--test`").help(help));
+    }
+    Ok(())
 }

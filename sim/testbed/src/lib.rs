@@ -10,6 +10,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `testbed` | opens a project, and plans each seed |
+//! | `short` | the scenario that `squall init` writes |
 //! | `findings` | measures the accepted findings that have no size |
 //! | `calls` | the run that finds the distinct calls between services and storage syscalls |
 //! | `probes` | the runs on which the scenario depends: discovery, trials and the baseline |
@@ -45,6 +46,7 @@ mod probes;
 mod project;
 mod request;
 mod run;
+mod short;
 mod testbed;
 
 pub use calls::NoCalls;
@@ -54,4 +56,5 @@ pub use platform::{PlatformError, RealPlatform};
 pub use project::{Project, RequestHint};
 pub use request::{Code, Findings, NoWorkingRequest, OpenError, Request, Source, Target};
 pub use run::PlannedRun;
+pub use short::short_request;
 pub use testbed::Testbed;

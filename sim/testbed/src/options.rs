@@ -63,7 +63,7 @@ pub(crate) fn read_scenario(planner: &Planner) -> Result<Scenario, Diagnostics> 
         });
         scenario.system.setup = commands.collect::<Result<_, Diagnostic>>()?;
     }
-    if *explore && scenario.budgets().next().is_none() {
+    if *explore && scenario.budgets().next().is_none() && scenario.default_experiments.is_none() {
         scenario.replace_experiments();
     }
 
@@ -85,13 +85,12 @@ pub(crate) fn start_in_old_version(
     request: &Request,
 ) -> Result<(), Diagnostic> {
     let Some(from) = &request.selection.from else { return Ok(()) };
-    if scenario.workloads().next().is_some() && !request.selection.explore {
-        let error = Diagnostic::new(
-            "the experiments of `--from` need clients or a generated workload, not a command",
-        );
-        return Err(
-            error.help("add `--explore`, or pass the tests as `--request 'SERVICE: COMMAND'`")
-        );
+    let has_command = scenario.workloads().next().is_some();
+    if has_command && scenario.default_workload().is_none() && !request.selection.explore {
+        let message =
+            "the experiments of `--from` repeat a command only with `experiments: default`";
+        let help = "write such a scenario with `squall init --test 'SERVICE: COMMAND'`, or add `--explore`";
+        return Err(Diagnostic::new(message).help(help));
     }
 
     // In `system.version`, a directory is relative to the scenario.
@@ -137,7 +136,7 @@ pub(crate) fn service_command(text: &str) -> Result<ExecStep, String> {
     Ok(ExecStep::new(service.to_owned().into(), command))
 }
 
-fn command_option(name: &str, option: &MaskedOption) -> Result<ExecStep, Diagnostic> {
+pub(crate) fn command_option(name: &str, option: &MaskedOption) -> Result<ExecStep, Diagnostic> {
     check_unmasked(name, option)?;
     service_command(&option.value).map_err(|error| {
         let secrets = Secrets::of_command(std::slice::from_ref(&option.value));

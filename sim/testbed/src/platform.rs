@@ -9,7 +9,7 @@ use squall_host::launch::chain;
 use squall_platform_docker as docker;
 #[cfg(feature = "kubernetes")]
 use squall_platform_kubernetes as kubernetes;
-use squall_record::{PlatformKind, RunRecord};
+use squall_record::{PlatformKind, RunRecord, option_words};
 use squall_runner::{ProgressListener, RunOptions};
 use squall_scenario::ScenarioPlan;
 
@@ -65,6 +65,19 @@ impl RealPlatform {
                 Ok(Some(Self::Kubernetes(kubernetes::ClusterContext::choose(context)?)))
             }
             _ => Ok(None),
+        }
+    }
+
+    /// Returns the options of `squall run` that select this platform, whatever the current context is.
+    pub fn options(&self) -> Vec<String> {
+        match *self {
+            #[cfg(feature = "docker")]
+            Self::Docker => option_words("--on", "docker"),
+            #[cfg(feature = "kubernetes")]
+            Self::Kubernetes(ref context) => {
+                [option_words("--on", "kubernetes"), option_words("--context", context.name())]
+                    .concat()
+            }
         }
     }
 

@@ -28,7 +28,8 @@ pub(crate) fn run(project: &Project) -> Result<Probed, OpenError> {
     let mut probes = Probes::default();
     let mut failure = None;
     if project.needs_discovery() && (probed.is_real() || !probed.needs_discovery()) {
-        probes.discovery = Some(Discovery::unverified(plan));
+        let guessed = project.probes_requests().then(|| Discovery::unverified(plan));
+        probes.discovery = Some(guessed.unwrap_or_default());
     } else if project.needs_discovery() {
         let (found, record) = discovery::run(probed)?;
         (probes.discovery, failure) = (Some(found), record);
@@ -65,7 +66,7 @@ fn simulated(project: &Project) -> Result<Option<Project>, OpenError> {
         // The real platform may accept what the simulation rejects.
         Err(errors) => {
             project.frontend().print(&format!(
-                "note: no requests are discovered, because the system cannot be simulated: {errors}"
+                "note: no requests or calls are discovered, because the system cannot be simulated: {errors}"
             ));
             Ok(None)
         }

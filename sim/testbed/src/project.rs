@@ -67,16 +67,45 @@ impl Project {
             controls: ControlCache::new(),
             findings: [].into(),
         };
-        if !project.examples.examples.is_empty() && !project.needs_discovery() {
+        project.check_load()?;
+        project.findings = project.read_findings()?.into();
+        Ok(project)
+    }
+
+    /// Fails if the examples or the default experiments have nothing to be sent to, or with.
+    fn check_load(&self) -> Result<(), Diagnostic> {
+        let plan = self.base();
+        let scenario = &plan.scenario;
+        let examples = &self.examples.examples;
+        let Some(default) = &scenario.default_experiments else {
+            if examples.is_empty() || self.needs_discovery() {
+                return Ok(());
+            }
             let error = Diagnostic::new(
                 "`--request` needs a port for HTTP, and a system without an Antithesis harness",
             );
-            return Err(error
-                .help("publish the port, or use the service's name in the URL")
-                .into());
-        }
-        project.findings = project.read_findings()?.into();
-        Ok(project)
+            return Err(error.help("publish the port, or use the service's name in the URL"));
+        };
+
+        let (message, help) = if !self.harness().templates.is_empty() {
+            (
+                "the default experiments cannot schedule the commands of a test template",
+                "remove `experiments`, and run `squall sweep --explore`",
+            )
+        } else if !plan.workloads.is_empty() {
+            (
+                "a workload in Rust runs once, so the default experiments would not test it",
+                "use a client, or `Test::generate`",
+            )
+        } else if self.probes_requests() && !examples.has_entry_points(plan) {
+            (
+                "the default experiments find no port for HTTP",
+                "publish the port, or test another protocol with `workload: {service: NAME, command: COMMAND}`",
+            )
+        } else {
+            return Ok(());
+        };
+        Err(scenario.diagnostic(default.line, message).help(help))
     }
 
     fn read_findings(&self) -> Result<Vec<FindingFile>, Diagnostics> {
@@ -102,19 +131,30 @@ impl Project {
         self.generator.base()
     }
 
+    /// Returns the user's scenario with the options, before Squall has added anything.
+    pub fn written(&self) -> &Scenario {
+        &self.written
+    }
+
     pub fn harness(&self) -> &TestHarness {
         self.generator.harness()
     }
 
-    /// Returns true for a starter scenario that has a port for HTTP, and neither clients nor a
-    /// test of its own.
+    /// Returns true if the scenario gets the default experiments. A starter scenario does if it has a port for
+    /// HTTP, and neither clients nor a test of its own.
     pub fn needs_discovery(&self) -> bool {
         let plan = self.base();
         let has_load = !plan.scenario.clients.is_empty() || !plan.workloads.is_empty();
-        plan.scenario.is_starter
-            && !has_load
-            && !plan.provides_sdk()
-            && self.examples.examples.has_entry_points(plan)
+        plan.scenario.default_experiments.is_some()
+            || (plan.scenario.is_starter
+                && !has_load
+                && !plan.provides_sdk()
+                && self.examples.examples.has_entry_points(plan))
+    }
+
+    /// Returns true if discovery looks for HTTP requests.
+    pub(crate) fn probes_requests(&self) -> bool {
+        !self.base().scenario.has_own_load() || !self.examples.examples.is_empty()
     }
 
     pub(crate) fn selection(&self) -> &Selection {
@@ -132,6 +172,12 @@ impl Project {
     /// Returns this project with another scenario.
     pub(crate) fn with_scenario(&self, scenario: Scenario) -> Result<Self, Diagnostics> {
         let mut plan = self.planner.plan(scenario)?;
+        // The first plan has prepared the services of the commands, and has said so.
+        for warning in &self.base().warnings {
+            if !plan.warnings.contains(warning) {
+                plan.warnings.push(warning.clone());
+            }
+        }
         self.examples.add_inputs(&mut plan);
         let generator = self.planner.generator(plan)?;
         Ok(Self { generator, controls: ControlCache::new(), ..self.clone() })
@@ -173,7 +219,8 @@ impl Project {
     /// Returns this project as the source of findings.
     pub(crate) fn source<'a>(&'a self, file: &'a Path, selection: &'a Selection) -> Source<'a> {
         let print = Box::new(|line: &str| self.frontend().print(line));
-        Source { file, selection, plan: self.base(), programs: &self.planner.programs, print }
+        let programs = &self.planner.programs;
+        Source { file, selection, written: &self.written, plan: self.base(), programs, print }
     }
 
     /// Fails if the system has guests, and the local machine denies their sandbox.
@@ -190,8 +237,8 @@ impl Project {
         let plan = self.base();
         let scenario = &plan.scenario;
         let checks_writes = scenario.invariants.iter().any(|one| one.checks_history());
-        let lacks_writes = scenario.is_starter && !plan.provides_sdk() && !checks_writes;
-        if !lacks_writes || scenario.clients.is_empty() {
+        let has_own_checks = self.written.has_own_load() || plan.provides_sdk();
+        if has_own_checks || checks_writes || scenario.clients.is_empty() {
             return None;
         }
 

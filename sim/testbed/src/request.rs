@@ -124,6 +124,16 @@ impl Request {
         }
     }
 
+    /// Returns another scenario for this request's system.
+    pub(crate) fn code_for(&self, scenario: Scenario) -> Code {
+        Code {
+            scenario,
+            directory: self.directory().to_owned(),
+            services: self.code().and_then(|it| it.services.clone()),
+            workloads: self.code().map(|it| it.workloads.clone()).unwrap_or_default(),
+        }
+    }
+
     /// Returns true if a fingerprint covers all inputs of a plan, so that the results of probes can be cached.
     pub(crate) fn is_cacheable(&self) -> bool {
         self.code().is_none() && self.files.is_none()

@@ -55,13 +55,16 @@ impl PlannedRun {
         self.finish(record, &*progress, simulate_control)
     }
 
-    /// Like [`Self::simulate`], with further checks. `check` receives the record before secrets are
+    /// Like [`Self::simulate_with`], with further checks. `check` receives the record before secrets are
     /// masked, and returns it with its results.
     pub fn simulate_and_check(
         &self,
+        options: &RunOptions,
+        progress: Arc<dyn ProgressListener>,
         check: impl FnOnce(RunRecord) -> RunRecord,
     ) -> Result<RunRecord, RunError> {
-        self.finish(check(simulate_control(&self.plan, &self.options())?), &(), simulate_control)
+        let record = simulated::run_unmasked(&self.plan, exec, options, progress.clone(), None)?;
+        self.finish(check(record), &*progress, simulate_control)
     }
 
     /// Like [`Self::simulate`], with observations that do not change the run. The record and the

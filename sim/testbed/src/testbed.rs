@@ -14,7 +14,7 @@ use crate::calls::{self, NoCalls};
 use crate::findings;
 use crate::probes::{self, Probed, baseline};
 use crate::project::{DEFAULT_SEED, Project, RequestHint};
-use crate::request::{Code, OpenError, Request, Source, Target};
+use crate::request::{OpenError, Request, Source, Target};
 use crate::run::PlannedRun;
 
 /// A project that is ready to run.
@@ -52,13 +52,7 @@ impl Testbed {
     /// with other files. The options that have changed the scenario are not applied again.
     pub fn request(&self) -> Request {
         let request = self.project.planner.request.clone();
-        let scenario = Scenario::clone(&self.scenario);
-        let code = request.code().cloned().unwrap_or_else(|| Code {
-            scenario: scenario.clone(),
-            directory: request.directory().to_owned(),
-            services: None,
-            workloads: Vec::new(),
-        });
+        let source = Source::Code(Box::new(request.code_for(Scenario::clone(&self.scenario))));
         let selection = Selection {
             implementations: Vec::new(),
             setup: Vec::new(),
@@ -67,7 +61,7 @@ impl Testbed {
             from: None,
             ..request.selection.clone()
         };
-        Request { source: Source::Code(Box::new(Code { scenario, ..code })), selection, ..request }
+        Request { source, selection, ..request }
     }
 
     /// Returns this testbed with [`Selection::shift_steps`], or `None` if its runs would be the same.
@@ -170,6 +164,11 @@ impl Testbed {
         selection: &'a Selection,
     ) -> squall_finding::Source<'a> {
         self.project.source(file, selection)
+    }
+
+    /// See [`Project::written`].
+    pub fn written(&self) -> &Scenario {
+        self.project.written()
     }
 
     /// Returns true if discovery has found the system expensive to start.

@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Instant;
 
-use squall_record::{RunRecord, Verdict};
-use squall_report::text::Verbosity;
+use squall_record::{PlatformKind, RunRecord, Verdict};
+use squall_report::text::{self, Verbosity};
 use squall_report::{json, page};
 use squall_sweep::experiments::{self, ExperimentResults, ExperimentSettings};
 use squall_sweep::{Stop, SweepScenario};
@@ -16,7 +16,7 @@ use crate::args::RunArgs;
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input, stopped};
 use crate::options::Format;
-use crate::{determinism, origin};
+use crate::{determinism, origin, platform};
 
 /// Runs the experiments. `started` is the start of the command.
 pub(super) fn run(
@@ -30,23 +30,29 @@ pub(super) fn run(
     let mut report = args.output.report();
     let logs = args.logs.as_ref().map(|names| LogFilter::new(names, plan));
     let logs = logs.transpose().map_err(reject_input)?;
-    let names = plan.scenario.experiments();
+    let source = SweepScenario::new(&args.run.file.path, &args.run.selection, testbed.clone());
+    let names = experiments::selected_names(&source);
+    let mut real = None;
+    if args.on != PlatformKind::Simulation {
+        real = Some(platform::select(plan, args.on, args.context.as_deref())?);
+    }
     let is_listed = args.format == Format::Text && args.output.verbosity() != Verbosity::Quiet;
 
     let mut printed = Ok(());
     if is_listed {
         let description = plan.scenario.description.as_ref().map(|it| plan.secrets.masked(it));
         let containers = plan.outline.members.len();
-        printed = report.experiments_head(&plan.scenario.name, containers, description.as_deref());
+        let title = text::title(&plan.scenario.name, args.on);
+        printed = report.experiments_head(&title, containers, description.as_deref());
     }
 
-    let source = SweepScenario::new(&args.run.file.path, &args.run.selection, testbed.clone());
+    let seed = args.run.seed.unwrap_or(testbed.default_seed());
     let settings = ExperimentSettings {
-        seed: args.run.seed.unwrap_or(testbed.default_seed()),
         keeps_going: args.keep_going,
         records_exchanges: args.record.is_some() || args.reports.need_traces(),
         traced_requests: if args.reports.need_traces() { page::notable } else { |_| Vec::new() },
-        invocation: &context.invocation,
+        platform: real.as_ref(),
+        ..ExperimentSettings::new(seed, &context.invocation)
     };
     let results =
         experiments::run(&context.executor()?, &source, settings, &mut |ended, is_repeated| {
@@ -55,7 +61,10 @@ pub(super) fn run(
             }
         });
 
-    let ExperimentResults { set, findings, series, errors, stop } = results;
+    let ExperimentResults { set, findings, series, errors, stop, platform_error } = results;
+    if let Some(error) = platform_error.filter(|_| findings.is_empty()) {
+        return Err(platform::report_error(error));
+    }
     for (replay, error) in &errors {
         print_stderr(format_args!("error: {error}\n  replay: {}", replay.command("run")));
     }

@@ -40,6 +40,7 @@ mod leaders;
 mod manifests;
 mod mistakes;
 mod openapi;
+mod options;
 mod output;
 mod pull;
 mod replay;

@@ -2,6 +2,7 @@
 //! commands of properties.
 
 mod fault;
+mod repeated;
 mod setup;
 
 use std::future::Future;
@@ -56,6 +57,7 @@ pub(super) struct CommandRunner<'a> {
     /// Parallel drivers hold a read lock and serial drivers a write lock. The lock is fair.
     driver_lock: RwLock<()>,
     driver_slots: Semaphore,
+    repetitions: watch::Sender<repeated::Repetitions>,
     /// The name of the first command that did not run to completion.
     first_interrupted: Mutex<Option<String>>,
 }
@@ -92,6 +94,7 @@ impl<'a> CommandRunner<'a> {
             workloads: watch::Sender::new(0),
             driver_lock: RwLock::new(()),
             driver_slots: Semaphore::new(DRIVERS_MAX),
+            repetitions: watch::Sender::default(),
             first_interrupted: Mutex::default(),
         }
     }
@@ -111,6 +114,9 @@ impl<'a> CommandRunner<'a> {
 
     /// Runs a workload, an `exec` step or a driver, and evaluates its exit status.
     pub(super) async fn run_step(&self, exec: ExecStep) {
+        if let Some(pause) = exec.every {
+            return self.repeat(exec, pause.0).await;
+        }
         let Some(mode) = exec.driver else {
             let weight = u32::from(exec.within.is_some());
             self.workloads.send_modify(|count| *count += weight);

@@ -191,7 +191,7 @@ impl<'a> FaultInjector<'a> {
                 self.record_command_fault(id, exec, target, undo);
             }
             // Recorded as a change to the system, not as a fault. The caller runs it.
-            StepAction::Exec(exec) if exec.driver.is_none() => {
+            StepAction::Exec(exec) if exec.driver.is_none() && exec.every.is_none() => {
                 self.record_event(&exec.target, Event::Ran(exec.command_line()));
             }
             // The timeline has expanded a `chaos` step into separate injections.

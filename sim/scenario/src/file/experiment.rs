@@ -40,11 +40,13 @@ impl Scenario {
     }
 
     /// Replaces the experiments, if there are any, with one phase in which any fault may be generated.
-    /// Those that change nothing become ordinary phases, so that their checks remain.
+    /// Those that change nothing become ordinary phases, so that their checks and their repeated commands remain.
     pub fn replace_experiments(&mut self) {
         if self.phases.iter().any(|phase| phase.is_experiment) {
-            self.phases
-                .retain(|it| !it.is_experiment || (it.steps.is_empty() && it.load.is_empty()));
+            let changes_nothing = |it: &ScenarioPhase| {
+                it.load.is_empty() && it.steps.iter().all(|step| step.action.is_repeated_command())
+            };
+            self.phases.retain(|it| !it.is_experiment || changes_nothing(it));
             self.phases.iter_mut().for_each(|phase| phase.is_experiment = false);
             let phase = ScenarioPhase::new("random faults", PhaseLength::For(EXPLORATION));
             self.phases.push(ScenarioPhase { explore: Some(ExploreBudget::default()), ..phase });
@@ -53,10 +55,9 @@ impl Scenario {
 }
 
 impl ScenarioPhase {
-    /// Returns true if the phase has expectations, or commands whose exit status is checked.
+    /// Returns true if the phase has expectations, or commands whose exit status is checked. A repeated command is load.
     pub(crate) fn has_checks(&self) -> bool {
-        let has_command = self.steps.iter().any(|step| matches!(step.action, StepAction::Exec(_)));
-        has_command || !self.expect.is_empty() || self.length.workload().is_some()
+        !self.expect.is_empty() || self.commands().any(|exec| exec.every.is_none())
     }
 
     /// Returns true if healing does not undo one of its steps, which would then affect later experiments.
@@ -75,15 +76,8 @@ impl ScenarioPhase {
 /// Reports ordinary phases that follow an experiment or leave a fault active, and experiments with the same name.
 pub(super) fn check(phases: &[ScenarioPhase], problems: &mut FileProblems) {
     let first = phases.iter().position(|phase| phase.is_experiment).unwrap_or(phases.len());
-    for step in phases[..first].iter().filter(|_| first < phases.len()).flat_map(|it| &it.steps) {
-        if step.action.is_fault() && step.action.can_be_undone() && step.duration.is_none() {
-            let message = "this fault would last only until the end of the first experiment";
-            problems.add_with_help(
-                step.line,
-                message,
-                "add `for`, or add the step to each experiment",
-            );
-        }
+    if first < phases.len() {
+        check_preparation(&phases[..first], problems);
     }
     for (index, ScenarioPhase { name, is_experiment, .. }) in phases.iter().enumerate().skip(first)
     {
@@ -94,5 +88,23 @@ pub(super) fn check(phases: &[ScenarioPhase], problems: &mut FileProblems) {
             let message = format!("two experiments are named `{}`", name.value);
             problems.add_with_help(name.line, message, "rename one");
         }
+    }
+}
+
+/// Reports each fault that the phases before an experiment leave active.
+pub(super) fn check_preparation(phases: &[ScenarioPhase], problems: &mut FileProblems) {
+    for step in phases.iter().flat_map(|it| &it.steps) {
+        if step.action.is_fault() && step.action.can_be_undone() && step.duration.is_none() {
+            let message = "this fault would last only until the end of the first experiment";
+            let help = "add `for`, or add the step to each experiment";
+            problems.add_with_help(step.line, message, help);
+        }
+    }
+}
+
+impl StepAction {
+    /// Returns true for an `exec` step with `every`.
+    pub fn is_repeated_command(&self) -> bool {
+        matches!(self, Self::Exec(exec) if exec.every.is_some())
     }
 }

@@ -50,6 +50,15 @@ impl ScenarioPhase {
             expect,
         }
     }
+
+    /// Returns its workload, and the commands of its `exec` steps.
+    pub fn commands(&self) -> impl Iterator<Item = &ExecStep> {
+        let steps = self.steps.iter().filter_map(|step| match &step.action {
+            StepAction::Exec(exec) => Some(exec),
+            _ => None,
+        });
+        self.length.workload().into_iter().chain(steps)
+    }
 }
 
 /// A stage of the scenario, with its length, steps and expectations.

@@ -16,6 +16,7 @@ use squall_yaml::{
 
 use super::allow_failure::{self, KnownFailure};
 use super::client::{self, ScenarioClient};
+use super::default_experiments::{self, RawExperiments, RawRequests};
 use super::explore::ExploreBudget;
 use super::link::{self, LinkBaseline, RawLink};
 use super::phase::{self, ScenarioPhase};
@@ -77,12 +78,18 @@ pub(super) struct RawScenario {
     /// 100ms, whichever is larger.
     #[serde(default, skip_serializing_if = "is_default")]
     tolerance: ToleranceSettings,
+    /// Examples from which the default experiments derive writes, as for `--request`: curl commands,
+    /// files, URLs or `SERVICE: COMMAND`. Paths are relative to the scenario file. Default: none.
+    requests: Option<RawRequests>,
+    /// `default` adds the experiments of `squall run .` after the phases. They use the `clients`, the
+    /// `workload` and the `requests`, or else the requests that Squall finds. Default: none.
+    experiments: Option<Located<RawExperiments>>,
     /// HTTP clients that send requests to the system. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clients: Vec<client::RawClient>,
     /// A command whose exit status is a property. Without `phases`, the scenario has one phase that
     /// ends with it and in which `--explore` injects faults. With `phases`, it starts with the first
-    /// one. With `generate`, operations that a client performs during all phases, by default one of
+    /// one. With `experiments`, each experiment repeats it. With `generate`, operations that a client performs during all phases, by default one of
     /// 20s. Default: none.
     workload: Option<Either<RawWorkload, GeneratedWorkload>>,
     /// A test template: commands that the seed schedules by their type. Default: none.
@@ -95,7 +102,7 @@ pub(super) struct RawScenario {
     /// container or pod when the step runs. Default: none.
     roles: Option<role::RawRoles>,
     /// The phases of the scenario, in order. Default: 10s without faults, 60s in which `--explore`
-    /// injects faults, and 30s of recovery.
+    /// injects faults, and 30s of recovery; with `experiments`, none.
     phases: Option<Located<Vec<Located<phase::RawPhase>>>>,
     /// The faults that `--explore` may generate in a scenario without `phases`, with the keys of
     /// `phases[].explore`. Default: `{}`.
@@ -188,8 +195,12 @@ pub(super) fn read(
         return None;
     }
 
-    if let Some(explore) = form.explore.as_ref().filter(|_| form.phases.is_some()) {
-        let message = "a top-level `explore` applies only to a scenario without `phases`";
+    let mut default = default_experiments::read(form.experiments, form.requests, problems);
+    if let Some(explore) = &form.explore
+        && (form.phases.is_some() || default.is_some())
+    {
+        let message =
+            "a top-level `explore` applies only to a scenario without `phases` and `experiments`";
         problems.add_with_help(explore.line, message, "move it to the phase that has the faults");
     }
     let (workload, generated_workload) = match form.workload {
@@ -200,10 +211,13 @@ pub(super) fn read(
     if let Some(workload) = &generated_workload {
         check_generated_workload(workload, problems);
     }
-    let is_generated = generated_workload.is_some();
-    let phases = read_phases(form.phases, workload, is_generated, form.explore, &clients, problems);
-    let invariants =
-        invariants(parsed_invariants, &clients, &phases, generated_workload.as_ref(), problems);
+    let phases = if let Some(default) = &mut default {
+        default.workload = workload.map(Into::into);
+        form.phases.map(|it| phase::read_all(it, &clients, problems)).unwrap_or_default()
+    } else {
+        let has_generator = generated_workload.is_some();
+        read_phases(form.phases, workload, has_generator, form.explore, &clients, problems)
+    };
 
     let mut scenario = Scenario {
         name: form.scenario.trim().to_owned(),
@@ -233,7 +247,8 @@ pub(super) fn read(
         generated_workload,
         roles: roles.unwrap_or_default(),
         phases,
-        invariants,
+        default_experiments: default,
+        invariants: Vec::new(),
         properties: property::read_all(form.properties, problems),
         default_properties: form.default_properties.unwrap_or_default().value,
         recovery: form.recovery.map_or(Some(Recovery::default()), |it| recovery(it, problems)),
@@ -247,6 +262,8 @@ pub(super) fn read(
         supplied: Default::default(),
         file,
     };
+    scenario.invariants = invariants(parsed_invariants, &scenario, problems);
+    default_experiments::check(&scenario, problems);
     read_chaos_documents(&mut scenario.phases, problems);
     Some(scenario)
 }
@@ -336,8 +353,7 @@ impl Scenario {
         let mut problems = FileProblems::new(self.file.clone());
         let line = self.system.manifests.line();
         let all = Vec::from_iter(self.invariants.drain(..).map(|value| Located { line, value }));
-        let workload = self.generated_workload.as_ref();
-        self.invariants = invariants(all, &self.clients, &self.phases, workload, &mut problems);
+        self.invariants = invariants(all, self, &mut problems);
         problems.finish(Some(()))
     }
 }
@@ -346,11 +362,13 @@ impl Scenario {
 /// phases that do not exist. Adds the checker of a generated workload, unless it is listed.
 fn invariants(
     mut all: Vec<Located<Invariant>>,
-    clients: &[ScenarioClient],
-    phases: &[ScenarioPhase],
-    workload: Option<&GeneratedWorkload>,
+    scenario: &Scenario,
     problems: &mut FileProblems,
 ) -> Vec<Invariant> {
+    let Scenario { clients, phases, .. } = scenario;
+    let workload = scenario.generated_workload.as_ref();
+    let has_experiments =
+        scenario.default_experiments.is_some() || phases.iter().any(|phase| phase.is_experiment);
     let checker = workload.map(|workload| workload.generate.checker());
     all.extend(checker.filter(|it| all.iter().all(|one| one.name() != it.name())).map(Into::into));
     let clients = clients.iter().map(|client| requirements::Client {
@@ -368,7 +386,7 @@ fn invariants(
     };
     let bound = all.into_iter().map(|Located { line, mut value }| {
         value.bind(line, &info, problems);
-        if value.recovery_time().is_some() && phases.iter().any(|phase| phase.is_experiment) {
+        if value.recovery_time().is_some() && has_experiments {
             let message = format!("`{}` would check only the last experiment", value.name());
             problems.add_with_help(line, message, "set `recovery.within`, or write `phase:`");
         }
@@ -397,6 +415,10 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
     };
     let has_expected = expected.verdict.is_some() || expected.failures.is_some();
 
+    let default = scenario.default_experiments.as_ref();
+    let requests = default.map(|it| it.requests.clone()).filter(|it| !it.is_empty());
+    let command = scenario.default_workload().cloned().map(|it| Either::Left(it.into()));
+
     RawScenario {
         scenario: scenario.name.clone(),
         description: scenario.description.clone(),
@@ -414,10 +436,12 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         tolerance: scenario.tolerance,
         clients: clients.map(client::to_raw).collect(),
         roles: (!scenario.roles.is_empty()).then(|| role::to_raw(&scenario.roles)),
-        phases: Some(phases.into()),
+        requests: requests.map(|it| SingleOrMany(it).into()),
+        experiments: default.map(|_| RawExperiments::Default.into()),
+        phases: (!phases.is_empty() || default.is_none()).then(|| phases.into()),
         explore: None,
         invariants: invariants.map(Invariant::to_yaml).collect(),
-        workload: scenario.generated_workload.clone().map(Either::Right),
+        workload: scenario.generated_workload.clone().map(Either::Right).or(command),
         commands: scenario.commands.iter().cloned().map(Into::into).collect(),
         antithesis: scenario.antithesis.clone(),
         properties: scenario.properties.iter().map(property::to_raw).collect(),

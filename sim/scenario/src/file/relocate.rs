@@ -20,6 +20,11 @@ pub fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
         }
     };
 
+    let examples = scenario.default_experiments.iter_mut().flat_map(|it| &mut it.requests);
+    for example in examples.filter(|it| directory(from).join(&it.value).is_file()) {
+        rebase(&mut example.value);
+    }
+
     let system = &mut scenario.system;
     system.version.iter_mut().for_each(|version| rebase_version(&mut version.value));
     for path in system.manifests.paths_mut().into_iter().chain(&mut system.images) {

@@ -34,6 +34,11 @@ impl Scenario {
 
     /// Has the effect of a top-level `workload`, and replaces the scenario's first workload, if any.
     pub(crate) fn set_workload(&mut self, workload: ExecStep) {
+        if let Some(default) = &mut self.default_experiments {
+            self.generated_workload = None;
+            default.workload = Some(workload);
+            return;
+        }
         if self.is_starter {
             // Without a file, there is no other way to let the test request a power loss.
             self.system.tracks_writes = true;
@@ -56,7 +61,7 @@ impl Scenario {
 impl ExecStep {
     /// Returns true if this step is what a top-level `workload` next to `phases` becomes.
     pub fn is_top_level_workload(&self) -> bool {
-        self.within.is_some() && self.driver.is_none()
+        self.within.is_some() && self.driver.is_none() && self.every.is_none()
     }
 }
 

@@ -69,6 +69,9 @@ pub(super) fn check(
     for setup in &scenario.system.setup {
         lookup.command(&setup.service, &setup.command);
     }
+    if let Some(exec) = scenario.default_workload() {
+        lookup.command(&exec.target, &exec.command);
+    }
     for command in &scenario.commands {
         lookup.command(&command.service, &command.command);
     }

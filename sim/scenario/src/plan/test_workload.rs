@@ -83,7 +83,8 @@ impl Scenario {
         directory: &Path,
         source: &FileSource,
     ) -> Vec<Diagnostic> {
-        let workloads: Vec<ExecStep> = self.workloads().cloned().collect();
+        let mut workloads: Vec<ExecStep> = self.workloads().cloned().collect();
+        workloads.dedup_by(|a, b| a.target.value == b.target.value && a.command == b.command);
         if let Some(workload) =
             self.generated_workload.as_ref().filter(|it| !it.is_node(&it.service))
             && workload.library_client.is_none()

@@ -82,29 +82,40 @@ impl Secrets {
     pub fn of_requests<'a>(
         requests: impl IntoIterator<Item = (&'a [(String, String)], [&'a str; 2])>,
     ) -> Option<Self> {
-        let masker = CredentialMasker::new();
-        let mut values = Vec::new();
-        for (headers, [path, body]) in requests {
-            let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
-            // Any random-looking field of a form may be a token, but a plain word is not.
-            let mut in_body = opaque_parameters(body, body);
-            in_body.retain(|(range, _)| {
-                !body[range.clone()].bytes().all(|it| it.is_ascii_lowercase())
-            });
-            in_body.extend(masker.in_body(body));
-            let texts = [(path, masker.in_url(path)), (body, in_body)];
-            for (text, found) in headers.chain(texts) {
-                values.extend(found.into_iter().map(|(range, _)| &text[range]));
-            }
-        }
         let mut found = SecretCollector::default();
-        for value in values {
-            let basic = STANDARD.decode(value).ok().and_then(|it| String::from_utf8(it).ok());
-            let password = basic.as_deref().and_then(|it| it.trim_end_matches(':').split_once(':'));
-            found.add(password.map_or(value, |(_, password)| password), UNNAMED);
+        for (value, _) in request_credentials(requests) {
+            found.add(&value, UNNAMED);
         }
         (!found.values.is_empty()).then(|| Self::new(found, BTreeSet::new()))
     }
+}
+
+/// Returns each credential of some requests, with the name of its header, parameter or field.
+pub(super) fn request_credentials<'a>(
+    requests: impl IntoIterator<Item = (&'a [(String, String)], [&'a str; 2])>,
+) -> Vec<(String, String)> {
+    let masker = CredentialMasker::new();
+    let mut all = Vec::new();
+    for (headers, [path, body]) in requests {
+        let headers = headers.iter().map(|(name, it)| (&**it, masker.in_header(name, it)));
+        // Any random-looking field of a form may be a token, but a plain word is not.
+        let mut in_body = opaque_parameters(body, body);
+        in_body.retain(|(range, _)| !body[range.clone()].bytes().all(|it| it.is_ascii_lowercase()));
+        in_body.extend(masker.in_body(body));
+        let texts = [(path, masker.in_url(path)), (body, in_body)];
+        for (text, found) in headers.chain(texts) {
+            all.extend(found.into_iter().map(|(range, field)| (text[range].to_owned(), field)));
+        }
+    }
+
+    for (value, field) in &mut all {
+        let basic = STANDARD.decode(&value).ok().and_then(|it| String::from_utf8(it).ok());
+        let parts = basic.as_deref().and_then(|it| it.trim_end_matches(':').split_once(':'));
+        if let Some((_, password)) = parts {
+            (*value, *field) = (password.to_owned(), "password".to_owned());
+        }
+    }
+    all
 }
 
 pub(super) struct CredentialMasker {

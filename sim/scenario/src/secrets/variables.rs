@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::Secrets;
 use super::forms::tokens;
-use super::http::{CredentialMasker, is_key_field};
+use super::http::{CredentialMasker, is_key_field, request_credentials};
 use super::names::{is_common_word, is_credential_name, is_secret_name, words};
 use crate::ScenarioPlan;
 use crate::file::client::{BodyTemplate, ClientEnvironment, FlowRequest, is_environment_name};
@@ -48,6 +48,27 @@ impl ScenarioPlan {
         scenario.supplied.extend(used);
     }
 
+    /// Returns a curl command with variables in place of the credentials of its `requests`, which are given as for
+    /// [`Secrets::of_requests`]. Their values move to [`Scenario::supplied`].
+    pub fn conceal_example<'a>(
+        &self,
+        scenario: &mut Scenario,
+        example: &str,
+        requests: impl IntoIterator<Item = (&'a [(String, String)], [&'a str; 2])>,
+    ) -> String {
+        let mut found = Vec::new();
+        for (value, field) in request_credentials(requests) {
+            let matches = example.match_indices(&value).filter(|_| !value.contains('$'));
+            found.extend(matches.map(|(start, _)| (start..start + value.len(), field.clone())));
+        }
+
+        let mut variables = Variables::new(self, scenario);
+        let mut text = example.to_owned();
+        variables.replace(&mut text, found);
+        scenario.supplied.extend(variables.used);
+        text
+    }
+
     /// Replaces the secrets in the commands of `scenario`, which is derived from this plan's. Their
     /// values move to [`Scenario::supplied`].
     pub fn conceal_commands(&self, scenario: &mut Scenario) {
@@ -57,9 +78,7 @@ impl ScenarioPlan {
             let mut commands = scenario.commands_mut();
             let words = commands.iter().flat_map(|(_, words)| words.iter());
             // The container's shell expands these.
-            let references = words.flat_map(|word| word.split("${").skip(1));
-            let names = references.filter_map(|rest| Some(rest.split_once('}')?.0.to_owned()));
-            variables.reserved.extend(names);
+            variables.reserved.extend(words.flat_map(|word| references(word)).map(str::to_owned));
 
             variables.used.clear();
             for (name, words) in &mut commands {
@@ -96,6 +115,9 @@ impl ScenarioPlan {
         let clients = scenario.clients.iter().flat_map(|client| client.environment_names());
         let mut names = BTreeSet::from_iter(clients);
         names.extend(scenario.secrets.iter().map(|name| name.value.clone()));
+        for example in scenario.default_experiments.iter().flat_map(|it| &it.requests) {
+            names.extend(references(example).map(str::to_owned));
+        }
         names.retain(|name| scenario.supplied.get(name).is_some() && !defined.contains_key(name));
         let options = Vec::from_iter(names.iter().map(|name| format!("--allow-env {name}")));
         let them = if names.len() == 1 { "it" } else { "them" };
@@ -105,6 +127,11 @@ impl ScenarioPlan {
             format!("set {names} in `.env`, or export {them} and pass `{options}`")
         })
     }
+}
+
+/// Returns the names of the `${NAME}` in a text.
+fn references(text: &str) -> impl Iterator<Item = &str> {
+    text.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0))
 }
 
 /// Assigns a variable to each credential.

@@ -13,6 +13,7 @@ use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_scenario::{ImageReplacement, PlannedSystem, ScenarioPlan, Secrets};
 use squall_service::process;
+use squall_testbed::{PlannedRun, Project, Request, Target, Testbed};
 
 use crate::{Guest, Test, output, program};
 
@@ -49,14 +50,26 @@ const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 const KEY_BYTES_MAX: u64 = 64 << 10;
 
 /// An image that is removed on drop.
-pub(super) struct TestImage {
+pub(crate) struct TestImage {
     /// Empty if the test has no programs, and therefore no image.
-    pub(super) replacements: Vec<ImageReplacement>,
+    replacements: Vec<ImageReplacement>,
 }
 
 impl TestImage {
+    /// Builds the image for a testbed of a real platform.
+    pub(crate) fn of(test: &Test, testbed: &Testbed) -> Result<Self, Diagnostics> {
+        let request = Request { target: Target::Simulation, findings: None, ..testbed.request() };
+        Self::build(test, Project::read(request)?.base())
+    }
+
+    /// Makes a run and its controls use the image. The controls are those of `first`, if there is an earlier run.
+    pub(crate) fn apply(&self, run: &mut PlannedRun, first: Option<&PlannedRun>) {
+        run.plan.image_replacements.clone_from(&self.replacements);
+        *run = run.clone().with_controls_of(first.unwrap_or(run));
+    }
+
     /// Builds the image for the containers that run a program of `test` in the simulated `plan`.
-    pub(super) fn build(test: &Test, plan: &ScenarioPlan) -> Result<Self, Diagnostics> {
+    fn build(test: &Test, plan: &ScenarioPlan) -> Result<Self, Diagnostics> {
         let error =
             |why: String| Diagnostic::new(format!("cannot build the image of the test: {why}"));
         let path = std::env::current_exe().map_err(|it| error(it.to_string()))?;

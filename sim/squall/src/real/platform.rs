@@ -36,7 +36,7 @@ pub(crate) fn platform() -> Result<Option<RealPlatform>, Diagnostic> {
     }
 }
 
-pub(super) fn to_diagnostics(error: PlatformError) -> Diagnostics {
+pub(crate) fn to_diagnostics(error: PlatformError) -> Diagnostics {
     match error {
         PlatformError::Unsupported(errors) => errors,
         // The platform has handled the signal, so the remaining tests would otherwise run.

@@ -4,9 +4,9 @@ use squall_finding::SavedRun;
 use squall_record::sweep::{FailureCounts, FindingStatus, TrackedFinding};
 use squall_record::{Replay, RunRecord, Selection, Verdict};
 
-use super::ExperimentSettings;
 use super::runs::PooledRuns;
 use super::search::{Failure, Job, Run, Runs, Search};
+use super::{ExperimentSettings, selected_names};
 use crate::{Executor, Stop, SweepScenario, add_traces, finding};
 
 /// Returns the rows of the saved findings before any run.
@@ -30,6 +30,7 @@ pub(super) fn try_saved(
 ) -> Result<(), Stop> {
     let source = runs.source;
     let settings = runs.settings;
+    let selected = selected_names(source);
     for (index, (file, row)) in source.testbed.findings().iter().zip(rows).enumerate() {
         let has_occurred = search.failures.iter().any(|it| file.is(&it.id, source.testbed.base()));
         let has_ended = !settings.keeps_going && !search.failures.is_empty();
@@ -40,6 +41,19 @@ pub(super) fn try_saved(
         let seed = file.scenario.seed.unwrap_or(settings.seed);
         let names = file.experiments(source.testbed.base());
         let job = names.map_or(Job::File(index), |names| Job::Series(names, seed));
+        let is_selected = |names: &[String]| names.iter().all(|it| selected.contains(it));
+        let is_tried = match &job {
+            Job::Series(names, _) => is_selected(names),
+            // The file has not passed the restrictions of a real platform, such as that of writes.
+            Job::File(_) if settings.platform.is_some() => false,
+            Job::File(_) => {
+                let Selection { experiments, from, .. } = &source.selection;
+                experiments.is_empty() && (from.is_none() || file.scenario.system.version.is_some())
+            }
+        };
+        if !is_tried {
+            continue;
+        }
         if let Err(error) = job.plan(source) {
             row.reason = Some(format!("cannot run: {}", error.lines().next().unwrap_or_default()));
             continue;
@@ -94,14 +108,21 @@ pub(super) fn save(
     let experiment = record.summary.experiments.last().map_or("startup", |it| &it.name);
     let name = format!("{prefix} {experiment}");
     let saved = job.plan(source).and_then(|run| {
-        let requests = (settings.traced_requests)(&record);
-        add_traces(executor, &run, &mut record, &requests);
+        let is_simulated = settings.platform.is_none();
+        if is_simulated {
+            let requests = (settings.traced_requests)(&record);
+            add_traces(executor, &run, &mut record, &requests);
+        }
+        if !settings.saves_findings {
+            return Err("a scenario file cannot express the test".to_owned());
+        }
         if !is_complete && record.summary.experiments.len() > 1 {
             return Err("the command ended before the failure was repeated".to_owned());
         }
         source.source().save_run(
             (&run.plan, &record),
-            Some(passed_attempts),
+            // A failure rate applies to the simulation, which verifies a fix.
+            is_simulated.then_some(passed_attempts),
             (name, &replay.command("run")),
         )
     });
@@ -111,7 +132,7 @@ pub(super) fn save(
             row.status = if is_new { FindingStatus::New } else { FindingStatus::Ongoing };
             row.file = Some(path.display().to_string());
             if has_same_run {
-                replay = settings.invocation.replay(path, &Selection::default(), None);
+                replay = settings.replay(path, &Selection::default(), None);
             }
         }
         Err(why) => row.reason = Some(why),

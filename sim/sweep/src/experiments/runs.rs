@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use squall_finding::FindingId;
 use squall_host::launch::chain;
-use squall_record::{Experiment, Replay, Selection};
+use squall_record::{Experiment, Replay, RunRecord, Selection};
 use squall_runner::RunOptions;
-use squall_testbed::PlannedRun;
 use squall_testbed::child::{Progress, Reporter};
+use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
 
-use super::ExperimentSettings;
 use super::search::{Job, Run, RunEvent, Runs};
+use super::{ExperimentSettings, real, selected_names};
 use crate::pool::JobEvent;
 use crate::{Executor, Pool, Stop, SweepScenario};
 
@@ -22,6 +22,7 @@ pub(super) struct PooledRuns<'a> {
     on_result: &'a mut dyn FnMut(&Experiment, bool),
     experiments: Vec<Experiment>,
     errors: Vec<(Replay, String)>,
+    platform_error: Option<PlatformError>,
 }
 
 impl<'a> PooledRuns<'a> {
@@ -33,21 +34,54 @@ impl<'a> PooledRuns<'a> {
     ) -> Self {
         let pool =
             executor.pool(move |job: &Job, reporter| job.simulate(source, settings, reporter));
-        let (experiments, errors) = Default::default();
-        Self { source, settings, executor, pool, on_result, experiments, errors }
+        let (experiments, errors, platform_error) = Default::default();
+        Self { source, settings, executor, pool, on_result, experiments, errors, platform_error }
     }
 
     /// Returns the results of the experiments, and the errors.
-    pub(super) fn finish(self) -> (Vec<Experiment>, Vec<(Replay, String)>) {
-        (self.experiments, self.errors)
+    pub(super) fn finish(self) -> (Vec<Experiment>, Vec<(Replay, String)>, Option<PlatformError>) {
+        (self.experiments, self.errors, self.platform_error)
+    }
+
+    fn run_on(
+        &mut self,
+        platform: &RealPlatform,
+        job: &Job,
+        is_repetition: bool,
+    ) -> Result<Run, Stop> {
+        let Self { source, settings, executor, .. } = *self;
+        if executor.is_interrupted() {
+            return Err(Stop::Interrupt);
+        }
+        if is_repetition {
+            let command = job.replay(source, settings).command("run");
+            executor.frontend.print(&format!("repeating a failure: {command}"));
+        }
+
+        let (run, options) = job.prepare(source, settings).map_err(Stop::Error)?;
+        let result = real::run(&run, platform, &options, settings.check, |passed| {
+            if !is_repetition {
+                self.report(passed, false);
+            }
+        });
+        match result {
+            Ok(record) => Ok(job.finish(source, settings, &run, record)),
+            Err(PlatformError::Interrupted) => Err(Stop::Interrupt),
+            Err(error) => Err(Stop::Error(self.platform_error.insert(error).to_string())),
+        }
     }
 }
 
 impl Runs for PooledRuns<'_> {
     fn next(&mut self, job: &Job, later: &[Job], is_repetition: bool) -> Result<RunEvent, Stop> {
+        if let Some(platform) = self.settings.platform {
+            let run = self.run_on(platform, job, is_repetition)?;
+            return Ok(RunEvent::Ended(Some(Box::new(run))));
+        }
+
         let plan = self.source.testbed.base();
         let ended = self.experiments.len();
-        let count = plan.scenario.experiments().len();
+        let count = selected_names(self.source).len();
         let activity = if is_repetition {
             "repeating a failure".to_owned()
         } else {
@@ -109,32 +143,50 @@ impl Job {
             Self::Series(names, seed) => {
                 let selection =
                     Selection { experiments: names.clone(), ..source.selection.clone() };
-                settings.invocation.replay(&source.file, &selection, Some(*seed))
+                settings.replay(&source.file, &selection, Some(*seed))
             }
             Self::File(index) => {
                 let path = &source.testbed.findings()[*index].path;
-                settings.invocation.replay(path, &Selection::default(), None)
+                settings.replay(path, &Selection::default(), None)
             }
         }
     }
 
-    /// Executes the job in this process.
+    /// Simulates the job in this process.
     fn simulate(
         &self,
         source: &SweepScenario,
         settings: ExperimentSettings<'_>,
         reporter: Reporter,
     ) -> Result<Run, String> {
-        let run = self.plan(source)?;
+        let (run, options) = self.prepare(source, settings)?;
+        let record = run.simulate_and_check(&options, Arc::new(reporter), settings.check);
+        Ok(self.finish(source, settings, &run, record.map_err(|error| chain(&error))?))
+    }
+
+    fn prepare(
+        &self,
+        source: &SweepScenario,
+        settings: ExperimentSettings<'_>,
+    ) -> Result<(PlannedRun, RunOptions), String> {
+        let mut run = self.plan(source)?;
+        (settings.prepare)(&mut run);
         let options = RunOptions {
             records_exchanges: settings.records_exchanges,
             may_skip_experiments: true,
             ..run.options()
         };
-        let record = run.simulate_with(&options, Arc::new(reporter), None);
+        Ok((run, options))
+    }
 
-        let mut record = record.map_err(|error| chain(&error))?;
+    fn finish(
+        &self,
+        source: &SweepScenario,
+        settings: ExperimentSettings<'_>,
+        run: &PlannedRun,
+        mut record: RunRecord,
+    ) -> Run {
         record.origin.replay = Some(self.replay(source, settings));
-        Ok(Run { job: self.clone(), id: FindingId::of_run(&run.plan, &record.summary), record })
+        Run { job: self.clone(), id: FindingId::of_run(&run.plan, &record.summary), record }
     }
 }

@@ -8,7 +8,7 @@ use squall_discovery::{Discovery, DiscoveryOutcome, Goal, Probes, StartupRace, g
 use squall_explore::BASELINE_SEED;
 use squall_record::RunRecord;
 use squall_runner::RunOptions;
-use squall_scenario::{PlannedSystem, ScenarioPlan};
+use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::child::{Progress, Reporter};
@@ -22,10 +22,36 @@ use crate::{fingerprint, preliminary};
 type Outcome = (DiscoveryOutcome, Option<Box<RunRecord>>);
 
 /// Returns the result of discovery, and the record of the run that shows why the experiments could show nothing.
-/// After a startup race, it repeats discovery with a delay.
 pub(super) fn run(project: &Project) -> Result<(Discovery, Option<Box<RunRecord>>), OpenError> {
     project.check_sandbox()?;
+    if !project.probes_requests() {
+        return Ok((observe(project)?, None));
+    }
+    let (mut found, failure) = find_requests(project)?;
+    if failure.is_none() && project.base().scenario.has_own_load() {
+        found.extend(observe(project)?);
+    }
+    Ok((found, failure))
+}
 
+/// Observes the user's own load, unless the result is cached.
+fn observe(project: &Project) -> Result<Discovery, OpenError> {
+    let plan = project.base();
+    let key = project.planner.request.is_cacheable().then(|| fingerprint::digest(plan)).flatten();
+    let is_reusable = |it: &Discovery| it.unsupported.is_empty();
+    let found = preliminary::cached("observations", key, is_reusable, || {
+        preliminary::run(project.frontend(), "running the load without faults", |_| {
+            squall_discovery::observe(plan, squall_service::exec)
+        })
+    });
+    found.map_err(|error| {
+        let error = plan.secrets.masked(&error);
+        OpenError::Simulator(format!("the run of the load without faults failed: {error}"))
+    })
+}
+
+/// After a startup race, it repeats discovery with a delay.
+fn find_requests(project: &Project) -> Result<(Discovery, Option<Box<RunRecord>>), OpenError> {
     let plan = project.base();
     let mut outcome = attempt(plan, project)?;
     if let (DiscoveryOutcome::NoWorkingRequest(record), _) = &outcome
@@ -116,13 +142,16 @@ fn run_negative_control(
     project: &Project,
     found: &mut Discovery,
 ) -> Result<Option<Box<RunRecord>>, String> {
-    if found.unproven_datastores(plan).is_empty() {
+    // The verdict has its own negative control for the user's load.
+    if found.unproven_datastores(plan).is_empty() || plan.scenario.has_own_load() {
         return Ok(None);
     }
     // An invalid scenario is reported when it is planned for its runs.
     let probes = Probes { discovery: Some(found.clone()), upgrade: None };
     let generated = generate(plan, &probes, Goal { is_simulated: true, explores: false });
-    let Ok(planned) = generated.and_then(|it| project.planner.plan(it.scenario)) else {
+    // Only the requests count. A property that fails without a datastore does not show that they reach it.
+    let requests = generated.map(|it| Scenario { properties: Vec::new(), ..it.scenario });
+    let Ok(planned) = requests.and_then(|it| project.planner.plan(it)) else {
         return Ok(None);
     };
     let control = planned
@@ -132,7 +161,7 @@ fn run_negative_control(
         let options = RunOptions { seed: BASELINE_SEED, ..RunOptions::default() };
         let record = simulate_control(&control, &options)?;
         let passes = ControlResult::new(&control.rules(), &record).passes;
-        Ok(passes.then(|| Box::new(found.without_datastores(&control, record))))
+        Ok(passes.then(|| Box::new(found.without_datastores(plan, record))))
     })?;
 
     found.needs_datastores = record.is_none();

@@ -28,7 +28,9 @@ fn run(mode: &str) -> (Verdict, String) {
         let plan = serialized_plan(directory.path(), text, &[("api", fake_api::load)]);
         plan.unwrap_or_else(|error| panic!("{error}\n{text}"))
     };
-    let system = plan("scenario: x\nsystem: {compose: compose.yaml, use: {test/api: api}}");
+    let system = plan(
+        "scenario: x\nsystem: {compose: compose.yaml, use: {test/api: api}}\nexperiments: default",
+    );
 
     let (sender, reports) = std::sync::mpsc::channel();
     let report = move |_, activity: &str| drop(sender.send(activity.to_owned()));

@@ -1,5 +1,5 @@
-//! The ending of a run and of each experiment: heal, wait until quiet, evaluate the properties, and make
-//! the final reads. The checks of a scenario do not affect what is healed, or when.
+//! The ending of a run and of each experiment: heal, wait until quiet, run the repeated commands, evaluate the
+//! properties, and make the final reads. The checks of a scenario do not affect what is healed, or when.
 
 use std::time::Duration;
 
@@ -32,6 +32,7 @@ impl ScenarioRun<'_> {
     /// Runs the ending. Returns true if the system became quiet and the history checkers pass.
     pub(super) async fn end(&mut self, ending: Ending, rules: &Rules) -> bool {
         self.heal().await;
+        self.stop_repeating().await;
         let healed_us = *self.healed_us.get_or_insert(micros(self.runner.platform.now()));
 
         let is_quiet = match ending {
@@ -42,6 +43,9 @@ impl ScenarioRun<'_> {
             return false;
         }
 
+        if is_quiet {
+            self.confirm_recovery(rules).await;
+        }
         self.evaluate_properties(ending, rules).await;
         self.make_final_reads(ending, is_quiet).await && is_quiet
     }
@@ -64,6 +68,7 @@ impl ScenarioRun<'_> {
             self.heal().await;
         }
         self.run_until(self.commands.workloads_ended()).await;
+        self.stop_repeating().await;
         self.queue.close();
         self.start_requested();
 
@@ -75,6 +80,20 @@ impl ScenarioRun<'_> {
         self.generated.inspect(|generated| generated.enter(Stage::Healed));
         self.undo_signals.clear();
         while self.command_futures.next().await.is_some() {}
+    }
+
+    async fn stop_repeating(&mut self) {
+        if self.commands.has_repeated() {
+            self.run_until(self.commands.stop_repeating()).await;
+        }
+    }
+
+    /// Requires the repeated commands to succeed, unless the run has already failed.
+    pub(super) async fn confirm_recovery(&mut self, rules: &Rules) {
+        if self.commands.has_repeated() && !self.has_failed(rules) {
+            let within = rules.recovery.unwrap_or_default().within.0;
+            self.run_until(self.commands.confirm_recovery(within)).await;
+        }
     }
 
     /// Undoes every fault that is active, whether or not its step has `for`. With `waits`, it leaves the

@@ -34,7 +34,11 @@ impl ScenarioRun<'_> {
         if !time.is_zero() && rules.recovery.is_some() {
             self.run_load(Load::Reduced, time).await;
             let healed_us = micros(runner.platform.now());
-            if !self.wait_until_quiet(&rules, healed_us).await || self.has_failed(&rules) {
+            let is_quiet = self.wait_until_quiet(&rules, healed_us).await;
+            if is_quiet {
+                self.confirm_recovery(&rules).await;
+            }
+            if !is_quiet || self.has_failed(&rules) {
                 self.healed_us = Some(healed_us);
                 self.report_not_run(phase, "the system did not remain quiet");
                 return false;

@@ -7,11 +7,17 @@ use serde::{Deserialize, Serialize};
 use squall_yaml::{InvalidValue, scalar};
 
 use crate::file::Located;
-use crate::file::values::{As, CommandLine};
+use crate::file::values::{As, CommandLine, is_default};
 use crate::units::Time;
 
 /// The time limit of a workload that sets no `within`.
 pub const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// The same for each execution of a repeated command.
+pub const REPEATED_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The shortest pause of a repeated command.
+const EVERY_MIN: Duration = Duration::from_millis(10);
 
 /// A command to run in a container. Its exit status is a property.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -30,8 +36,14 @@ pub struct ExecStep {
     #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
     pub status: Option<i32>,
     /// Time after which the command is killed and the run is inconclusive. Default: until 120s
-    /// after the last phase.
+    /// after the last phase, or 10m with `every`.
     pub within: Option<Time>,
+    /// Repeat the command with this pause, until the end of its experiment or else of the phases. It
+    /// may fail from a fault until the system has recovered, and must then succeed. Default: once.
+    pub every: Option<Time>,
+    /// With `every`: the command must also succeed during faults. Default: false.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tolerates_faults: bool,
     /// Schedule the command as a driver of a test template. A fault or an `eventually` property may
     /// kill a driver without making the run inconclusive. Default: none.
     pub driver: Option<DriverMode>,
@@ -66,6 +78,8 @@ impl ExecStep {
             name: None,
             status,
             within: None,
+            every: None,
+            tolerates_faults: false,
             driver: None,
             affects: None,
             undo,
@@ -76,6 +90,16 @@ impl ExecStep {
     pub(super) fn validated(self) -> Result<Self, InvalidValue> {
         let is_checked = self.status != success() || self.within.is_some() || self.driver.is_some();
         match self.affects {
+            _ if self.every.is_some() && (self.driver.is_some() || self.affects.is_some()) => {
+                Err(InvalidValue::new(
+                    "a command with `every` does not accept `driver` or `affects`",
+                    "remove one of the keys",
+                ))
+            }
+            _ if self.every.is_some_and(|pause| pause.0 < EVERY_MIN) => Err(InvalidValue::new(
+                "`every` must be at least 10ms",
+                "write for example `every: 1s`",
+            )),
             None if !self.undo.is_empty() => Err(InvalidValue::new(
                 "`undo` requires `affects`",
                 "name the container that the command disrupts: `affects: NAME`",
@@ -135,19 +159,25 @@ pub(in crate::file) struct RawWorkload {
     #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
     status: Option<i32>,
     /// Time after which the command is killed and the run is inconclusive. Default: 1h, unless
-    /// `--explore` sets it.
+    /// `--explore` sets it; with `experiments`, 10m for its first execution.
     within: Option<Time>,
+    /// With `experiments`: the command must also succeed during faults. Default: false, so it may
+    /// fail until the system has recovered.
+    #[serde(default, skip_serializing_if = "is_default")]
+    tolerates_faults: bool,
 }
 
 impl From<RawWorkload> for ExecStep {
-    fn from(RawWorkload { service, command, name, status, within }: RawWorkload) -> Self {
-        Self { name, status, within, ..Self::new(service, command) }
+    fn from(raw: RawWorkload) -> Self {
+        let RawWorkload { service, command, name, status, within, tolerates_faults } = raw;
+        Self { name, status, within, tolerates_faults, ..Self::new(service, command) }
     }
 }
 
 impl From<ExecStep> for RawWorkload {
-    fn from(ExecStep { target, command, name, status, within, .. }: ExecStep) -> Self {
-        Self { service: target, command, name, status, within }
+    fn from(exec: ExecStep) -> Self {
+        let ExecStep { target, command, name, status, within, tolerates_faults, .. } = exec;
+        Self { service: target, command, name, status, within, tolerates_faults }
     }
 }
 

@@ -80,6 +80,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     control: None,
                     unchecked_requests: Vec::new(),
                     is_starter: false,
+                    default_experiments: None,
                     next_version: None,
                     allow_failure,
                     finding: None,
