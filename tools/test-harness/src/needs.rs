@@ -33,6 +33,7 @@ pub const FASTAPI: Need = Need::debian("python3-fastapi", || python_has("fastapi
 pub const FLASK: Need = Need::debian("python3-flask", || python_has("flask"));
 pub const FUSER: Need = Need::debian("psmisc", || in_system_path("fuser"));
 pub const GO: Need = Need::debian("golang-go", || in_path("go"));
+pub const GRPCIO: Need = Need::debian("python3-grpcio", || python_has("grpc"));
 pub const HAPROXY: Need = Need::debian("haproxy", || in_system_path("haproxy"));
 pub const IPROUTE: Need = Need::debian("iproute2", || succeeds("command -v ip && command -v ss"));
 pub const JDK: Need = Need::debian("default-jdk-headless", || in_system_path("javac"));

@@ -190,6 +190,17 @@ pub(super) const CHECKS: &[Check] = &[
         command: "tests/simulated/default-scenario.py",
     },
     Check {
+        name: "own-checks",
+        summary: "The fixed examples with their own checks pass all default experiments",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, GRPCIO, REDIS]],
+        timeout: Duration::from_mins(30),
+        command: r#"
+            for scenario in examples/own-checks/*/scenario.yaml; do
+                "$SQUALL" run "$scenario" --variant fixed
+            done"#,
+    },
+    Check {
         name: "each-call",
         summary: "`--each-call` finds a retry bug in one of ten calls, over HTTP or PostgreSQL",
         tier: Tier::Nightly,
@@ -586,6 +597,7 @@ const CURL: Need = Debian("curl", "curl");
 const ETCD: Need = Debian("etcd", "etcd-server");
 const FLASK: Need = Python("flask", "python3-flask");
 const GO: Need = Debian("go", "golang-go");
+const GRPCIO: Need = Python("grpc", "python3-grpcio");
 const HAPROXY: Need = Debian("haproxy", "haproxy");
 const IP: Need = Debian("ip", "iproute2");
 const JDK: Need = Debian("javac", "default-jdk-headless");
@@ -663,6 +675,7 @@ const TEST_PROGRAMS: &[Need] = &[
     CURL,
     ETCD,
     FLASK,
+    GRPCIO,
     IP,
     NGINX,
     NODE,

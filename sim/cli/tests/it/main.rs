@@ -42,6 +42,7 @@ mod mistakes;
 mod openapi;
 mod options;
 mod output;
+mod own_checks;
 mod pull;
 mod replay;
 mod report;
