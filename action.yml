@@ -15,6 +15,11 @@ inputs:
       A Git revision or a directory to test the upgrade from, such as the `base.sha` of a pull request. A revision that the
       checkout lacks is fetched. If empty, no upgrade is tested.
     default: ""
+  experiments:
+    description: >
+      If `true`, the command first runs without `from`, and then tests the upgrade even if that has failed. The reports of the
+      upgrade are then in the directory `upgrade` of the artifact. If `from` is empty, this input has no effect.
+    default: "false"
   artifact:
     description: Name of the artifact that contains the reports. The findings of a sweep are in `NAME-findings`.
     default: squall
@@ -41,6 +46,7 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         OPTIONS: ${{ inputs.options }}
         FROM: ${{ inputs.from }}
+        WITH_EXPERIMENTS: ${{ inputs.experiments }}
         REPORTS: ${{ runner.temp }}/squall-reports
         FINDINGS: ${{ runner.temp }}/squall-findings
       run: exec python3 -I "$GITHUB_ACTION_PATH/.ci/action.py"

@@ -1,5 +1,5 @@
-"""The main step of `action.yml`, which sets its environment variables. Runs `squall`, prints an annotation for each failure in
-its JSON output, and copies the findings of a sweep. The working directory is the root of the repository under test."""
+"""The main step of `action.yml`, which sets its environment variables. Runs `squall` once or twice, prints an annotation for each
+failure in its JSON output, and copies the findings. The working directory is the root of the repository under test."""
 
 import json
 import os
@@ -15,40 +15,73 @@ FINDINGS = pathlib.Path(os.environ["FINDINGS"])
 BAD_INPUT = 254
 
 
+class InvalidInput(Exception):
+    """An input that prevents one invocation of `squall`, but not the other."""
+
+
 def main():
     # An earlier step of the job may have used the action.
     for directory in (REPORTS, FINDINGS):
         shutil.rmtree(directory, ignore_errors=True)
         directory.mkdir()
-    command = os.environ["COMMAND"]
-    if command == "run":
-        results, read = REPORTS / "run.json", read_run
-        outputs = ["--record", results, "--markdown", os.environ["GITHUB_STEP_SUMMARY"]]
-    elif command == "sweep":
-        results, read = REPORTS / "sweep.jsonl", read_sweep
-        outputs = ["--output", results]
-    else:
+    command, version, experiments = os.environ["COMMAND"], os.environ["FROM"], os.environ["WITH_EXPERIMENTS"]
+    if command not in ("run", "sweep"):
         fail(f"invalid `command` {command!r}: expected run or sweep", BAD_INPUT)
+    if experiments not in ("true", "false", ""):
+        fail(f"invalid `experiments` {experiments!r}: expected true or false", BAD_INPUT)
     try:
         # `shlex` does not support line continuations.
         options = shlex.split(os.environ["OPTIONS"].replace("\\\n", ""))
     except ValueError as error:
         fail(f"invalid `options`: {error}", BAD_INPUT)
-    if version := os.environ["FROM"]:
-        options.append(f"--from={fetch(version)}")
-    outputs += ["--html", REPORTS / f"{command}.html", "--junit", REPORTS / "junit.xml"]
+    if version and experiments == "true":
+        statuses = [invoke(command, options, ""), invoke(command, options, version, label="upgrade")]
+        sys.exit(max(statuses, key=severity))
+    sys.exit(invoke(command, options, version))
+
+
+def severity(status: int) -> tuple[int, int]:
+    """Orders exit statuses: passed, inconclusive, failed, and then errors."""
+    return {0: 0, 2: 1, 1: 2}.get(status, 3), status
+
+
+def invoke(command: str, options: list[str], version: str, label: str = "") -> int:
+    """Runs `squall` once, reports its results, and returns its exit status. A `label` is the subdirectory of its reports, and
+    the prefix of the titles of its annotations."""
+    prefix = f"{label}: " if label else ""
+    if version:
+        try:
+            options = [*options, f"--from={fetch(version)}"]
+        except InvalidInput as error:
+            annotate("error", str(error), title=f"{prefix}Squall")
+            return BAD_INPUT
+    reports = REPORTS / label
+    reports.mkdir(exist_ok=True)
+    # `--markdown` replaces its file, so it cannot write to the step summary twice.
+    markdown = reports / "summary.md"
+    outputs: list[str | pathlib.Path] = ["--html", reports / f"{command}.html", "--junit", reports / "junit.xml"]
+    if command == "run":
+        results, read = reports / "run.json", read_run
+        outputs += ["--record", results, "--markdown", markdown]
+    else:
+        results, read = reports / "sweep.jsonl", read_sweep
+        outputs += ["--output", results]
     # A Compose file may use a variable with the name of an input.
-    inputs = {"COMMAND", "SCENARIO", "OPTIONS", "FROM", "REPORTS", "FINDINGS"}
+    inputs = {"COMMAND", "SCENARIO", "OPTIONS", "FROM", "WITH_EXPERIMENTS", "REPORTS", "FINDINGS"}
     environment = {name: value for name, value in os.environ.items() if name not in inputs}
     status = subprocess.call(["squall", command, *outputs, *options, "--", os.environ["SCENARIO"]], env=environment)
 
+    if markdown.exists():
+        with open(os.environ["GITHUB_STEP_SUMMARY"], "ab") as summary:
+            summary.write(markdown.read_bytes() + b"\n")
+        markdown.unlink()
     problems = list(read(results.read_text(encoding="utf-8"))) if results.exists() else []
     for is_failure, title, message, scenario, location in problems:
         # A sweep with `allow_failure` can pass despite failures.
-        annotate("error" if is_failure and status else "warning", message, **position(scenario, location), title=title)
+        annotate("error" if is_failure and status else "warning", message, **position(scenario, location), title=prefix + title)
     if status and not problems:
-        fail(f"squall {command} exited with status {status}; see the log", status)
-    sys.exit(status)
+        annotate("error", f"squall {command} exited with status {status}; see the log", title=f"{prefix}Squall")
+    return status
 
 
 def fetch(version):
@@ -60,7 +93,7 @@ def fetch(version):
 
     if not os.path.isdir(version) and not commit(version):
         if subprocess.call(["git", "fetch", "--quiet", "--no-tags", "--end-of-options", "origin", version]):
-            fail(f"invalid `from` {version!r}: it is not a directory, and cannot be fetched from `origin`", BAD_INPUT)
+            raise InvalidInput(f"invalid `from` {version!r}: it is not a directory, and cannot be fetched from `origin`")
         return commit("FETCH_HEAD")
     return version
 
@@ -126,7 +159,8 @@ def annotate(level, message, **properties):
         return "".join(f"%{ord(char):02X}" if char in "%\r\n" + separators else char for char in text)
 
     properties = ",".join(f"{key}={escape(value, ':,')}" for key, value in properties.items() if value)
-    print(f"::{level} {properties}::{escape(message)}")
+    # The next invocation of `squall` writes to the same stream.
+    print(f"::{level} {properties}::{escape(message)}", flush=True)
 
 
 def fail(message, status):

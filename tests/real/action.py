@@ -11,11 +11,16 @@ import shutil
 import subprocess
 import tempfile
 import threading
+from collections.abc import Callable
 
 import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
+RUN_REPORTS = {"run.html", "junit.xml", "run.json"}
+
+# `run_action` with only its inputs left to pass.
+Action = Callable[[dict[str, str]], tuple[int, list[str]]]
 
 FAILING_SCENARIO = """\
 scenario: outage
@@ -37,8 +42,9 @@ class Quiet(http.server.SimpleHTTPRequestHandler):
 def run_action(runner, server, inputs):
     """Runs the steps with `runner` as their temporary directory. Returns the exit status of the first failing step, or 0,
     and the annotations."""
-    for name in ("GITHUB_PATH", "GITHUB_STEP_SUMMARY"):
-        (runner / name).touch()
+    (runner / "GITHUB_PATH").touch()
+    # Each step has its own summary.
+    (runner / "GITHUB_STEP_SUMMARY").write_text("")
     inputs = {name: inputs.get(name, spec["default"]) for name, spec in ACTION["inputs"].items()}
     context = {f"inputs.{name}": value for name, value in inputs.items()}
     context |= {"github.action_repository": "owner/squall", "github.action_ref": "v1", "runner.temp": str(runner)}
@@ -73,7 +79,7 @@ def files(directory):
 
 def check_run(action, runner):
     assert action({"scenario": "shop", "options": "--seed 7"}) == (0, [])
-    assert files(runner / "squall-reports") == {"run.html", "junit.xml", "run.json"}
+    assert files(runner / "squall-reports") == RUN_REPORTS
     assert "kill api-1" in (runner / "GITHUB_STEP_SUMMARY").read_text()
 
     (runner / "workspace/shop/a,b.yaml").write_text(FAILING_SCENARIO)
@@ -95,7 +101,7 @@ def check_sweep(action, runner):
 
 
 def check_invalid_inputs(action, runner):
-    for inputs in [{"scenario": "missing.yaml"}, {"scenario": "--help"}, {"command": "clean"}, {"options": "--test 'a"}]:
+    for inputs in [{"scenario": "missing.yaml"}, {"scenario": "--help"}, {"command": "clean"}, {"options": "--test 'a"}, {"experiments": "yes"}]:
         status, annotations = action({"scenario": "shop"} | inputs)
         assert status == 254 and len(annotations) == 1 and annotations[0].startswith("::error title=Squall::"), annotations
         assert not files(runner / "squall-reports") and not files(runner / "squall-findings")
@@ -112,7 +118,42 @@ def check_upgrade(action, runner):
 
     assert action({"scenario": "shop", "from": "main"}) == (0, [])
     assert "roll back to" in (runner / "GITHUB_STEP_SUMMARY").read_text()
+    assert files(runner / "squall-reports") == RUN_REPORTS
+    assert "kill api-1" not in (runner / "GITHUB_STEP_SUMMARY").read_text()
     assert action({"scenario": "shop", "from": "missing"})[0] == 254
+
+
+def check_experiments_and_upgrade(action: Action, runner: pathlib.Path) -> None:
+    """Uses the repository of `check_upgrade`."""
+    reports, summary = runner / "squall-reports", runner / "GITHUB_STEP_SUMMARY"
+    both = {"scenario": "shop", "from": "main", "experiments": "true"}
+    assert action(both) == (0, [])
+    assert files(reports) == RUN_REPORTS | {f"upgrade/{name}" for name in RUN_REPORTS}
+    assert "kill api-1" in summary.read_text() and "roll back to" in summary.read_text()
+    assert "roll back to" not in (reports / "run.json").read_text()
+    assert "roll back to" in (reports / "upgrade/run.json").read_text()
+
+    # The property fails in both invocations.
+    (runner / "workspace/shop/failing.yaml").write_text(FAILING_SCENARIO)
+    failing = both | {"scenario": "shop/failing.yaml"}
+    status, annotations = action(failing)
+    assert status == 1, status
+    for title in ("title=100%25", "title=upgrade%3A 100%25"):
+        assert any(line.startswith(f"::error file=shop/failing.yaml,line=8,{title}") for line in annotations), annotations
+
+    for version, expected in [("", (1, 3)), ("missing", (254, 4))]:
+        status, annotations = action(failing | {"from": version})
+        assert (status, len(annotations)) == expected, annotations
+        assert files(reports) == RUN_REPORTS
+
+
+def check_worst_status(action: Action, runner: pathlib.Path) -> None:
+    """Replaces `squall` with a script that exits with one status for the upgrade, and with another otherwise."""
+    for first, second, worst in [(0, 2, 2), (2, 0, 2), (1, 2, 1), (2, 1, 1), (254, 1, 254), (1, 255, 255), (255, 254, 255)]:
+        (runner / "squall/bin/squall").write_text(f'#!/bin/sh\ncase "$*" in *--from=*) exit {second} ;; esac\nexit {first}\n')
+        for command in ("run", "sweep"):
+            status, annotations = action({"command": command, "scenario": "shop", "from": "shop", "experiments": "true"})
+            assert (status, len(annotations)) == (worst, bool(first) + bool(second)), (first, second, status, annotations)
 
 
 def check_quoting(action, runner):
@@ -134,6 +175,14 @@ with tempfile.TemporaryDirectory() as directory:
         runner = directory / "runner"
         shutil.copytree(ROOT / "examples/tutorials/failover", runner / "workspace/shop")
         action = functools.partial(run_action, runner, f"http://127.0.0.1:{server.server_port}")
-        for check in (check_run, check_sweep, check_invalid_inputs, check_upgrade, check_quoting):
+        for check in (
+            check_run,
+            check_sweep,
+            check_invalid_inputs,
+            check_upgrade,
+            check_experiments_and_upgrade,
+            check_worst_status,
+            check_quoting,
+        ):
             check(action, runner)
         server.shutdown()
