@@ -1,5 +1,8 @@
 //! The one function that decides which scenario runs. It reads no file and starts nothing.
 
+#[cfg(test)]
+mod tests;
+
 use squall_host::Diagnostics;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};

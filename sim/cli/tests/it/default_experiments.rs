@@ -18,7 +18,8 @@ const PROBE: &str = "exec 3<>/dev/tcp/web/80";
 
 /// Returns a project with nginx, and with `tests`, whose `script` is the workload.
 fn project(name: &str, script: &str, keys: &str) -> PathBuf {
-    let workload = format!("{{service: tests, name: suite, command: [bash, -ec, '{script}']{keys}}}");
+    let workload =
+        format!("{{service: tests, name: suite, command: [bash, -ec, '{script}']{keys}}}");
     let scenario = format!("{HEAD}experiments: default\nworkload: {workload}\n");
     let project = nginx_directory(&format!("default-experiments-{name}"), &[("s.yaml", &scenario)]);
     write(&project, "docker-compose.yml", &(read(&project, "docker-compose.yml") + TESTS));
@@ -75,10 +76,12 @@ fn command_runs_during_an_upgrade() {
 
 #[test]
 fn init_writes_its_options_as_keys_and_a_later_service_gets_experiments() {
-    let project = nginx_directory("default-experiments-init", &[("a.curl", "curl localhost:8080/")]);
+    let project =
+        nginx_directory("default-experiments-init", &[("a.curl", "curl localhost:8080/")]);
     let key = "sk_example_4f9a1c7e22b8d0";
     let example = format!("curl -H 'X-Api-Key: {key}' localhost:8080/");
-    let options = format!("--use web=emulator --setup 'web: true' --request a.curl --request \"{example}\"");
+    let options =
+        format!("--use web=emulator --setup 'web: true' --request a.curl --request \"{example}\"");
     assert_contains(&run(&project, &format!("init {options}"), 0), &["set API_KEY in `.env`"]);
 
     let text = read(&project, "scenario.yaml");
@@ -112,7 +115,10 @@ fn test_option_says_how_to_get_faults() {
     let text = run_unwrapped(&project, &format!("run . {options}"), 0);
     assert_contains(&text, &["`--test` injects no faults", "`squall init`"]);
     run(&project, &format!("init {options}"), 0);
-    assert_contains(&run_unwrapped(&project, "run .", 0), &["Repeats `curl` in web", "ok kill web"]);
+    assert_contains(
+        &run_unwrapped(&project, "run .", 0),
+        &["Repeats `curl` in web", "ok kill web"],
+    );
 }
 
 #[test]
@@ -153,7 +159,10 @@ fn only_experiment_saves_its_finding_and_selected_ones_keep_going() {
     write(&project, "s.yaml", &(text + &experiment("stop") + &experiment("pause")));
     let line = "run s.yaml --experiment kill --experiment stop --keep-going";
     let text = run_unwrapped(&project, line, 1);
-    assert!(text.contains("FAIL kill") && text.contains("FAIL stop") && !text.contains("pause"), "{text}");
+    assert!(
+        text.contains("FAIL kill") && text.contains("FAIL stop") && !text.contains("pause"),
+        "{text}"
+    );
 }
 
 #[test]

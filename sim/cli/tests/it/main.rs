@@ -15,6 +15,7 @@ mod compose;
 mod confinement;
 mod container;
 mod coverage;
+mod default_experiments;
 mod default_properties;
 mod deployments;
 mod discovery;

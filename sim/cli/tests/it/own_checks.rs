@@ -18,11 +18,11 @@ fn assert_found_and_fixed(example: &str, experiment: &str, property: &str) {
         }
     }
 
-    let text = run_unwrapped(&project, "run scenario.yaml", 1);
+    let run = format!("run scenario.yaml --experiment '{experiment}'");
+    let text = run_unwrapped(&project, &run, 1);
     assert_contains(&text, &[&format!("FAIL {experiment} "), &format!("{property} failed")]);
 
-    let fixed = format!("run scenario.yaml --variant fixed --experiment '{experiment}'");
-    run_unwrapped(&project, &fixed, 0);
+    run_unwrapped(&project, &format!("{run} --variant fixed"), 0);
 }
 
 #[test]

@@ -126,7 +126,8 @@ fn real_platform_gets_writes_only_with_permission_and_no_simulated_faults() {
 #[test]
 fn real_cluster_gets_no_drain_and_no_internal_url() {
     let text = "scenario: s\nsystem: {kubernetes: app.yaml}\nexperiments: default";
-    let internal = r#"{"requests": [{"url": "http://api:80/", "is_redirect": false, "services": []}]}"#;
+    let internal =
+        r#"{"requests": [{"url": "http://api:80/", "is_redirect": false, "services": []}]}"#;
     let error = generate(&plan(text), &probes(internal), REAL).unwrap_err();
     assert!(error.to_string().contains("cannot reach api"), "{error}");
 
@@ -160,7 +161,8 @@ fn every_experiment_repeats_the_command_and_none_targets_its_service() {
 #[test]
 fn fault_occurs_while_its_target_handles_the_command() {
     let scenario = generated(&plan(&format!("{HEAD}{WORKLOAD}")), &probes(COMMAND), SIMULATION);
-    for (name, peak_ms) in [("kill api", 100), ("kill db", 1_500), ("partition api from db", 1_500)] {
+    for (name, peak_ms) in [("kill api", 100), ("kill db", 1_500), ("partition api from db", 1_500)]
+    {
         let [command, fault] = &phase(&scenario, name).steps[..] else { panic!("{name}") };
         assert_eq!(fault.at - command.at, Duration::from_millis(peak_ms), "{name}");
     }
