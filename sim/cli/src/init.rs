@@ -7,10 +7,12 @@ use squall_container::limits::read_named_file;
 use squall_record::untrusted::printable;
 use squall_record::{Selection, Verdict};
 use squall_scenario::file::is_scenario;
-use squall_scenario::file::relocate;
+use squall_scenario::file::relocate::{self, rebase_path};
 use squall_scenario::file::write::write;
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_testbed::{OpenError, Project, Request, Target, Testbed, short_request};
+use squall_testbed::{
+    OpenError, Project, Request, Target, Testbed, example_reads_files, short_request,
+};
 
 use crate::context::Context;
 use crate::excerpt::reject_project;
@@ -53,6 +55,12 @@ pub(crate) struct InitArgs {
     /// Overwrite an existing scenario
     #[arg(long)]
     force: bool,
+}
+
+impl InitArgs {
+    fn expands(&self) -> bool {
+        self.expand || self.selection.from.is_some()
+    }
 }
 
 /// A scenario that has variables in place of credentials.
@@ -145,7 +153,16 @@ fn short_scenario(
     target: &Path,
     context: &Context,
 ) -> Result<Option<ScenarioText>, CommandExit> {
-    if args.expand || args.selection.from.is_some() {
+    if args.expands() {
+        return Ok(None);
+    }
+    let is_elsewhere = |path: &Path| rebase_path("a", Path::new("-"), path) != "a";
+    if (is_elsewhere(file) || is_elsewhere(target))
+        && args.selection.requests.iter().any(|it| example_reads_files(&it.value))
+    {
+        print_stderr(
+            "note: the experiments are written out, because an example has an `@FILE` that is relative to this directory",
+        );
         return Ok(None);
     }
     let short = context.request(file, &args.selection).and_then(short_request);
@@ -176,8 +193,7 @@ fn default_scenario(
     });
     let project = project.map_err(reject_project(file, &context.programs))?;
     let plan = &project.base().clone();
-    let writes_out = args.expand || args.selection.from.is_some();
-    if !plan.scenario.is_starter && !(project.needs_discovery() && writes_out) {
+    if !plan.scenario.is_starter && !(project.needs_discovery() && args.expands()) {
         let file = file.display();
         return Err(bad_input(format_args!(
             "{file} is already a scenario\n  help: name a Compose file or Kubernetes manifests, or select a run with `--seed N`"

@@ -184,7 +184,7 @@ fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let Some(RequestHint { test_service }) = hint.filter(|_| is_shown) else { return };
     let tests = test_service.unwrap_or("SERVICE".to_owned());
     print_stderr(format_args!(
-        "help: test writes with --request 'curl -d BODY URL', or `squall init --test '{tests}: CMD'`"
+        "help: test writes with --request 'curl -d BODY URL', or with `workload: {{service: {tests}, command: CMD}}` in the scenario of `squall init`"
     ));
 }
 
@@ -228,8 +228,7 @@ fn report_discovery_run(
     if args.run.selection.requests.is_empty() && !has_examples {
         help += &format!(", and `{init}` writes a scenario in which you can set the requests");
     } else {
-        help +=
-            ", and `squall init --test 'SERVICE: SCRIPT'` runs your own checks in the experiments";
+        help += ", and a `workload` in the scenario of `squall init` runs your own script instead";
     }
     args.output.print_note(help);
 

@@ -203,6 +203,11 @@ fn open(
             continue;
         }
 
+        // Otherwise each run would report an invalid option as an error of the simulator.
+        if !selection.experiments.is_empty() || selection.call_fault.is_some() {
+            testbed.plan(None).map_err(reject_input)?;
+        }
+
         print_notes(table.is_none(), &file, &testbed, &mut warned);
         let is_saved =
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();

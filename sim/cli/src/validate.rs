@@ -204,6 +204,7 @@ fn scenario(
     context: &Context,
 ) -> Result<FileReport, Diagnostics> {
     let project = context.project(path, selection)?;
+    project.check_selected_run()?;
     let plan = project.base();
     let scenario = &plan.scenario;
     let containers = count(plan.outline.members.len(), "container");

@@ -23,13 +23,23 @@ pub(crate) fn describe(found: &Discovery, written: &Scenario) -> String {
     if found.has_examples || !written.has_own_load() {
         summary.push(requests(found));
     }
+    if !written.clients.is_empty() {
+        let names = written.clients.iter().map(|it| it.name.as_str());
+        summary.push(format!("Sends the requests of {}.", list_names(names, NAMED_MAX)));
+    }
+    if let Some(workload) = &written.generated_workload {
+        let checker = workload.generate.checker();
+        summary.push(format!("Generates operations for `{}`.", checker.name()));
+    }
     summary.extend(written.default_workload().map(|exec| {
         let failures = if exec.tolerates_faults {
             "It must succeed even during a fault"
         } else {
             "Its failures between a fault and the recovery are not checked"
         };
-        format!("Repeats `{}` in {}. {failures}.", exec.label(), exec.target.value)
+        // The arguments may have a password.
+        let name = exec.label();
+        format!("Repeats `{name}` in {}. {failures}.", exec.target.value)
     }));
     summary.extend(found.notes.iter().cloned());
     let details = found.requests.iter().map(|SelectedRequest { url, host, services, .. }| {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use squall_scenario::ScenarioPlan;
+use squall_scenario::file::load::last_paces;
 use squall_scenario::file::{
     ExpectedQuantity, Fault, LoadChange, Located, PhaseExpectation, PhaseLength, RequestPace,
     ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
@@ -19,6 +20,8 @@ const LEAD: Duration = Duration::from_millis(600);
 
 /// Duration of the burst of writes before a fault.
 const BURST: Duration = Duration::from_millis(40);
+
+const BURST_PAUSE: Duration = Duration::from_millis(1);
 
 /// The time after the last step, in addition to the startup of its targets.
 const TAIL: Duration = Duration::from_millis(500);
@@ -38,6 +41,23 @@ pub(crate) struct ExperimentPlanner<'a> {
     pub(crate) is_simulated: bool,
 }
 
+pub(crate) struct ActiveClient<'a> {
+    pub(crate) client: &'a ScenarioClient,
+    pub(crate) pace: RequestPace,
+}
+
+impl ActiveClient<'_> {
+    pub(crate) fn with(&self, load: LoadChange) -> (String, LoadChange) {
+        (self.client.name.value.clone(), load)
+    }
+
+    /// Returns the change that restores its load.
+    pub(crate) fn restored(&self) -> (String, LoadChange) {
+        let is_declared = self.pace == self.client.pace;
+        self.with(if is_declared { LoadChange::On } else { LoadChange::Pace(self.pace) })
+    }
+}
+
 impl ExperimentPlanner<'_> {
     pub(crate) fn no_faults(&self) -> ScenarioPhase {
         let mut phase = experiment("no faults", PhaseLength::For(NO_FAULTS));
@@ -49,7 +69,21 @@ impl ExperimentPlanner<'_> {
     }
 
     pub(crate) fn has_requests(&self) -> bool {
-        self.clients.iter().any(|it| !it.idle)
+        !self.active_clients().is_empty()
+    }
+
+    /// Returns the clients that send requests when an experiment begins. The user's phases may have changed their load.
+    pub(crate) fn active_clients(&self) -> Vec<ActiveClient<'_>> {
+        let own =
+            Vec::from_iter(self.plan.scenario.clients.iter().zip(last_paces(&self.plan.scenario)));
+        let active = self.clients.iter().filter_map(|client| {
+            let pace = match own.iter().find(|(it, _)| it.name.value == client.name.value) {
+                Some((_, last)) => last.filter(|(_, is_on)| *is_on)?.0,
+                None => (!client.idle).then_some(client.pace)?,
+            };
+            Some(ActiveClient { client, pace })
+        });
+        active.collect()
     }
 
     /// Writes may be rejected here, but those that are acknowledged must not overwrite each other.
@@ -78,20 +112,29 @@ impl ExperimentPlanner<'_> {
         let steps = steps.into_iter().map(|it| ScenarioStep { at: start + it.at, ..it });
         let length = start + duration + self.startup(restarted) + TAIL;
         let mut phase = experiment(name, PhaseLength::For(length));
-        phase.steps.extend(self.set_writers(start - BURST, pause(Duration::from_millis(1))));
+        phase.steps.extend(self.set_writers(start - BURST, |it| it.with(pause(BURST_PAUSE))));
         phase.steps.extend(steps);
-        phase.steps.extend(self.set_writers(start, LoadChange::On));
+        phase.steps.extend(self.set_writers(start, |it| it.restored()));
         phase.steps.sort_by_key(|it| it.at);
         phase
     }
 
     /// Returns the step that changes the load of the writers, if there are any.
-    pub(crate) fn set_writers(&self, at: Duration, load: LoadChange) -> Option<ScenarioStep> {
-        let own = self.plan.scenario.clients.iter().filter(|client| {
-            !client.idle && client.requests().any(|request| !request.method.is_safe())
-        });
-        let names = self.found.workload.writers.iter().chain(own.map(|it| &it.name.value));
-        let loads = Vec::from_iter(names.map(|it| (it.clone(), load)));
+    fn set_writers(
+        &self,
+        at: Duration,
+        change: impl Fn(&ActiveClient<'_>) -> (String, LoadChange),
+    ) -> Option<ScenarioStep> {
+        // On a real platform, the user has permitted only the writes that the scenario states.
+        let may_add_writes = self.is_simulated || self.plan.permissions.allows_writes;
+        let is_writer = |client: &ScenarioClient| {
+            let is_own = self.plan.scenario.clients.iter().any(|it| it.name.value == *client.name);
+            let writes = client.requests().any(|request| !request.method.is_safe());
+            self.found.workload.writers.contains(&client.name)
+                || (is_own && writes && may_add_writes)
+        };
+        let active = self.active_clients();
+        let loads = Vec::from_iter(active.iter().filter(|it| is_writer(it.client)).map(change));
         (!loads.is_empty()).then(|| step(at, StepAction::Load(loads)))
     }
 

@@ -92,8 +92,8 @@ fn with_default_experiments(
     goal: Goal,
 ) -> Result<Scenario, Diagnostics> {
     let mut scenario = found.scenario(plan, goal.is_simulated)?;
-    if !goal.is_simulated && !plan.scenario.has_own_load() {
-        check_reachable(&scenario)?;
+    if !goal.is_simulated {
+        check_reachable(&scenario, scenario.clients.len() - plan.scenario.clients.len())?;
     }
 
     // Without examples, a URL can still have a secret from a health check or an OpenAPI document.
@@ -106,9 +106,12 @@ fn with_default_experiments(
     Ok(scenario)
 }
 
-/// Fails if a client uses a name that resolves only inside a cluster.
-fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
-    let mut urls = scenario.clients.iter().flat_map(|one| one.requests()).map(|one| &one.url.value);
+/// Fails if one of the first `generated` clients uses a name that resolves only inside a cluster.
+fn check_reachable(scenario: &Scenario, generated: usize) -> Result<(), Diagnostics> {
+    let mut urls = scenario.clients[..generated]
+        .iter()
+        .flat_map(|one| one.requests())
+        .map(|one| &one.url.value);
     match (&scenario.system.manifests, urls.find(|url| url.host != "localhost")) {
         (SystemManifests::Kubernetes(_), Some(url)) => {
             let message = format!("clients cannot reach {} from outside a real cluster", url.host);

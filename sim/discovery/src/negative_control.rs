@@ -11,14 +11,18 @@ use crate::{Discovery, software};
 impl Discovery {
     /// Returns the datastores of which it is not known that a request needs one. Writes that are read back
     /// cannot pass without the services that store them. The user's `negative_control` takes precedence, and a
-    /// command has the default one.
+    /// command without other checks has the default one.
     pub fn unproven_datastores(&self, plan: &ScenarioPlan) -> Vec<String> {
         let written = &plan.scenario;
+        let has_only_command = written.default_workload().is_some()
+            && written.clients.is_empty()
+            && written.invariants.is_empty()
+            && !self.has_examples;
         let is_proven = self.needs_datastores
             || !self.workload.collections.is_empty()
             || written.invariants.iter().any(|it| it.checks_history())
             || written.negative_control.is_some()
-            || written.default_workload().is_some();
+            || has_only_command;
         if is_proven { Vec::new() } else { software::datastores(plan) }
     }
 

@@ -167,15 +167,14 @@ impl ExperimentPlanner<'_> {
         steps: Vec<ScenarioStep>,
         length: Duration,
     ) -> ScenarioPhase {
-        let active = self.clients.iter().filter(|client| !client.idle);
-        let load = active.map(|client| {
+        let load = self.active_clients().into_iter().map(|client| {
             let load = match client.pace {
                 RequestPace::Open { .. } => {
                     LoadChange::Pace(RequestPace::Open { period: INTERVAL })
                 }
                 RequestPace::Closed { .. } => pause(INTERVAL),
             };
-            (client.name.value.clone(), load)
+            client.with(load)
         });
         ScenarioPhase { load: load.collect(), steps, ..experiment(name, PhaseLength::For(length)) }
     }

@@ -10,7 +10,9 @@ use squall_scenario::file::{
     Fault, Links, LoadChange, PhaseLength, RequestPace, ScenarioPhase, StepAction,
 };
 
-use crate::experiment::{ExperimentPlanner, experiment, located, on_hosts, pause, step};
+use crate::experiment::{
+    ActiveClient, ExperimentPlanner, experiment, located, on_hosts, pause, step,
+};
 
 /// How often the clients disconnect, and how many requests are in flight each time. The product
 /// exceeds the size of common pools.
@@ -29,8 +31,8 @@ const UNRESPONSIVE_DURATION: Duration = Duration::from_secs(6);
 impl ExperimentPlanner<'_> {
     /// Resets the connections of the clients while their requests are at all stages of processing.
     pub(crate) fn disconnects(&self) -> Option<ScenarioPhase> {
-        let active = Vec::from_iter(self.clients.iter().filter(|client| !client.idle));
-        let names = Vec::from_iter(active.iter().map(|client| client.name.value.clone()));
+        let active = self.active_clients();
+        let names = Vec::from_iter(active.iter().map(|it| it.client.name.value.clone()));
         let latency = self.found.latency;
         let burst = TICK * (latency.as_millis() as u32).max(2);
         let fast = Vec::from_iter(active.iter().map(|client| {
@@ -39,9 +41,9 @@ impl ExperimentPlanner<'_> {
                 RequestPace::Open { .. } => LoadChange::Pace(RequestPace::Open { period }),
                 RequestPace::Closed { .. } => pause(TICK),
             };
-            (client.name.value.clone(), load)
+            client.with(load)
         }));
-        let normal = Vec::from_iter(names.iter().map(|name| (name.clone(), LoadChange::On)));
+        let normal = Vec::from_iter(active.iter().map(ActiveClient::restored));
         let reset = StepAction::on_links(Fault::Reset, Links::between(None, Some(located(&names))));
         let offset = Duration::from_micros(latency.min(TICK).as_micros() as u64 / 2);
         let round = burst + ROUND_PAUSE;

@@ -21,20 +21,21 @@ impl Test {
     /// scenario. Without clients or a generated workload, Squall finds the requests. The default seed is 1.
     #[track_caller]
     pub fn default_experiments(&mut self) -> &mut Self {
-        let line = here().line;
-        self.scenario
-            .default_experiments
-            .get_or_insert(DefaultExperiments { line, ..DefaultExperiments::default() });
+        self.experiment_keys();
         self
+    }
+
+    #[track_caller]
+    fn experiment_keys(&mut self) -> &mut DefaultExperiments {
+        let default = DefaultExperiments { line: here().line, ..DefaultExperiments::default() };
+        self.scenario.default_experiments.get_or_insert(default)
     }
 
     /// Adds an example from which the default experiments derive writes, like `requests` in a scenario: a curl
     /// command, or a file next to the test's Compose or scenario file. It implies [`Self::default_experiments`].
     #[track_caller]
     pub fn request(&mut self, example: &str) -> &mut Self {
-        self.default_experiments();
-        let default = self.scenario.default_experiments.get_or_insert_default();
-        default.requests.push(located(example.to_owned()));
+        self.experiment_keys().requests.push(located(example.to_owned()));
         self
     }
 

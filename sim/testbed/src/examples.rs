@@ -54,6 +54,18 @@ pub(crate) fn inline_requests(value: &str) -> Vec<SourceRequest> {
     Vec::from_iter(requests.into_iter().chain(document_url(value)))
 }
 
+/// Returns true if a value of `--request` has a curl command with `@FILE`, whose path is relative to the current
+/// directory.
+pub fn example_reads_files(value: &str) -> bool {
+    let text = read_file(Path::new(value), &FileSource::default());
+    let mut reads_files = false;
+    drop(parse_curl(text.as_deref().unwrap_or(value), &mut |_| {
+        reads_files = true;
+        Ok(String::new())
+    }));
+    reads_files
+}
+
 fn masked_command(value: &str) -> Option<String> {
     let (text, words) = match service_command(value) {
         Ok(exec) => {

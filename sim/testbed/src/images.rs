@@ -1,6 +1,7 @@
 //! Finds, builds or pulls a run's images and caches them unpacked.
 
 mod build;
+mod cache;
 mod context;
 mod error;
 mod pull;
@@ -11,12 +12,13 @@ use std::sync::Arc;
 
 use squall_container::{ImageUnavailable, LocalImage, PullPolicy, WantedImage};
 use squall_host::{Diagnostic, Mutex};
-use squall_image::{ImageError, ImageFinder, ImageStore, UnpackedImage, is_pullable};
+use squall_image::{ImageError, ImageFinder, UnpackedImage, is_pullable};
 use squall_scenario::ProjectPermissions;
 
 use crate::frontend::Frontend;
 #[cfg(feature = "docker")]
 pub(crate) use build::build_on_docker;
+pub use cache::store;
 use error::{ENGINES, unavailable};
 pub use pull::PullMode;
 
@@ -80,11 +82,6 @@ pub fn pull_policy_from_env() -> Result<Option<PullPolicy>, Diagnostic> {
     let policy = PullPolicy::ALL.into_iter().find(|policy| policy.as_str() == name);
     let invalid = Diagnostic::new(format!("invalid pull policy in SQUALL_PULL={name}"));
     policy.map(Some).ok_or(invalid.help("write `missing`, `never` or `always`"))
-}
-
-/// Opens the cache of unpacked images.
-pub fn store() -> Result<ImageStore, ImageError> {
-    ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)
 }
 
 fn open(archives: &[PathBuf], frontend: Arc<dyn Frontend>) -> Result<ImageFinder, ImageError> {

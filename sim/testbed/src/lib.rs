@@ -50,7 +50,7 @@ mod short;
 mod testbed;
 
 pub use calls::NoCalls;
-pub use examples::masked_option;
+pub use examples::{example_reads_files, masked_option};
 pub use frontend::Frontend;
 pub use platform::{PlatformError, RealPlatform};
 pub use project::{Project, RequestHint};

@@ -190,6 +190,22 @@ impl Project {
         PlannedRun { plan, seed, control_source: None, controls, findings }
     }
 
+    /// Fails if the options select an experiment or a call that the scenario lacks, or that only a probe can show.
+    pub fn check_selected_run(&self) -> Result<(), Diagnostics> {
+        let Selection { experiments, call_fault, from, .. } = self.selection();
+        if experiments.is_empty() && call_fault.is_none() {
+            return Ok(());
+        }
+        if self.needs_discovery() || from.is_some() {
+            let error =
+                self.base().scenario.diagnostic(0, "its experiments depend on a discovery run");
+            return Err(error
+                .help("omit `--experiment` and `--call-fault`, or use `squall run`")
+                .into());
+        }
+        self.plan(None, self.selection()).map(drop)
+    }
+
     /// See [`Testbed::plan`](crate::Testbed::plan).
     pub(crate) fn plan(
         &self,

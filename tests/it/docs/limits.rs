@@ -20,7 +20,7 @@ A simulation simplifies the real system. A passing run does not verify the behav
    container engine.
 2. **There is no internet access.** [Replace each third-party API](external.md) with a container. A service cannot install packages when
    it starts.
-3. **The built-in clients use only HTTP/1.1.** For gRPC, WebSockets or a queue, run [your own tests](workloads.md) or
+3. **The built-in clients use only HTTP/1.1.** For gRPC, WebSockets or a queue, run [your own command](experiments.md#repeat-a-command) or
    [a database client](database.md).
 4. **The default scenario tests only the requests that Squall finds.** Checking writes needs [an example](lost-writes.md) or an OpenAPI
    document. Updates and deletes are not tested. Migrations and initial user accounts need [a setup command](scenarios.md#setup-commands).

@@ -8,7 +8,7 @@ use squall_testbed::Testbed;
 
 use super::args::CompareArgs;
 use crate::context::Context;
-use crate::exit::{CommandExit, simulator_error, stopped};
+use crate::exit::{CommandExit, reject_input, simulator_error, stopped};
 
 /// Returns each plan's summaries in seed order. The plans' names are used in error messages.
 pub(super) fn run_all(
@@ -16,6 +16,11 @@ pub(super) fn run_all(
     context: &Context,
     plans: &[(&str, &Testbed)],
 ) -> Result<Vec<Vec<Summary>>, CommandExit> {
+    // Otherwise the first run would report an invalid option as an error of the simulator.
+    for (_, testbed) in plans {
+        testbed.plan(None).map_err(reject_input)?;
+    }
+
     let executor = context.executor()?;
     let mut pool = executor.pool(|&(plan, seed): &(usize, u64), _| {
         // A comparison with a real platform is not in a user namespace.

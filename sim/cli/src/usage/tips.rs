@@ -23,7 +23,7 @@ const COMMANDS: [(&str, &str); 9] = [
     ),
     ("config check lint", "use `squall validate FILE`"),
     ("ps get status describe", "nothing runs in the background; use `squall run FILE`"),
-    ("new create", "use `squall init FILE`"),
+    ("new create", "use `squall init FILE --expand`"),
     ("build pull", "`squall run FILE` obtains the images that it needs"),
     ("version", "use `squall --version`"),
 ];
@@ -40,11 +40,11 @@ const OPTIONS: [(&str, &str); 14] = [
     ),
     (
         "--duration --time --timeout",
-        "a phase's `for` sets the duration; `squall init FILE` prints a scenario to edit",
+        "a phase's `for` sets the duration; `squall init FILE --expand` prints a scenario to edit",
     ),
     (
         "-u --vus --users --rate --rps -i --iterations",
-        "a client's `rate` or `users` sets the load; `squall init FILE` prints a scenario to edit",
+        "a client's `rate` or `users` sets the load; `squall init FILE --expand` prints a scenario to edit",
     ),
     (
         "-e --env --env-file --set",

@@ -64,7 +64,8 @@ fn discovery_is_reused_with_the_same_result_until_an_input_changes() {
     let project = &crate::common::nginx_directory("discovery-cached", &[]);
     let cache = directory("discovery-cache");
     let generate = |options: &[&str]| {
-        let mut init = command(project, &[&["init", "--output", "-"], options].concat());
+        let mut init =
+            command(project, &[&["init", "--expand", "--output", "-"], options].concat());
         let text = out(&init.env("XDG_CACHE_HOME", &cache).output().unwrap());
         let entries = fs::read_dir(cache.join("squall/discovery")).unwrap();
         (text, Vec::from_iter(entries.map(|entry| entry.unwrap().metadata().unwrap().ino())))

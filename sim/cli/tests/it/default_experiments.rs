@@ -53,6 +53,55 @@ fn command_must_succeed_after_the_recovery() {
 
 #[test]
 #[needs(GUESTS)]
+fn intermittent_failures_are_excused_only_if_they_end() {
+    for (name, last, status) in [("stale", 4, 0), ("alternating", 9999, 1)] {
+        // After the outage, every second execution fails, up to the `last` one.
+        let script = format!(
+            "({PROBE}) || {{ echo 0 >/tmp/n; exit 1; }}; [ -e /tmp/n ] || exit 0; read n </tmp/n; \
+             echo $((n + 1)) >/tmp/n; ((n % 2 == 0 || n > {last}))"
+        );
+        run(&project(name, &script, ""), "run . --experiment 'kill web'", status);
+    }
+}
+
+#[test]
+#[needs(GUESTS)]
+fn recovery_of_a_command_is_checked_although_a_client_always_has_errors() {
+    let script = format!("[ ! -e /tmp/broken ]; ({PROBE}) || touch /tmp/broken");
+    let project = project("noise", &script, "");
+    edit(&project, "nginx.conf", "location /", "location /bad { return 503; } location /");
+    let clients = ["", "bad"]
+        .map(|it| format!("{{name: c{it}, get: 'http://localhost:8080/{it}', rate: 1/s}}"));
+    write(
+        &project,
+        "s.yaml",
+        &format!("{}clients: [{}]", read(&project, "s.yaml"), clients.join(", ")),
+    );
+    assert_contains(&run_unwrapped(&project, "run . --experiment 'kill web'", 1), &["still fails"]);
+}
+
+#[test]
+#[needs(GUESTS)]
+fn test_option_replaces_the_repetitions_of_an_expanded_scenario() {
+    let project = project("replaced", PROBE, "");
+    run(&project, "init s.yaml --expand --output full.yaml", 0);
+    let text =
+        out(&expect_status(&project, "init full.yaml --seed 1 --test 'tests: echo other'", 0));
+    assert!(text.contains("every") && !text.contains("/dev/tcp"), "{text}");
+}
+
+#[test]
+fn example_with_a_file_is_written_out_if_the_scenario_is_elsewhere() {
+    let project = nginx_directory("default-experiments-at", &[("q", "a=1"), ("ci/.keep", "")]);
+    let init = "init --use web=emulator --request 'curl -G -d @q localhost:8080/' --output";
+    assert_contains(&run(&project, &format!("{init} ci/s.yaml"), 0), &["written out"]);
+    run(&project, &format!("{init} s.yaml"), 0);
+    assert_contains(&read(&project, "s.yaml"), &["@q"]);
+    run(&project, "validate s.yaml ci/s.yaml", 0);
+}
+
+#[test]
+#[needs(GUESTS)]
 fn command_that_cannot_be_repeated_or_tests_nothing_does_not_pass() {
     let text = run_unwrapped(&project("once", &format!("{PROBE}; mkdir /tmp/a"), ""), "run .", 1);
     assert_contains(&text, &["FAIL no faults"]);

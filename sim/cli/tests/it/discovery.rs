@@ -31,7 +31,7 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
         server { listen 80; server_name api.test;
             location / { return 404; } location /deep { proxy_pass http://api:3000; } }";
     let project = project("routed", &services, servers);
-    expect_status(&project, "init", 0);
+    expect_status(&project, "init --expand", 0);
     let text = read(&project, "scenario.yaml");
     let parts = [
         "- name: load get: http://localhost/deep headers: {host: api.test}",
@@ -48,7 +48,7 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
     write(&project, "scenario.yaml", "scenario: edited");
     assert_contains(&unwrapped(&err(&squall(&project, &["init"]))), &["already exists", "--force"]);
     assert_eq!(read(&project, "scenario.yaml"), "scenario: edited");
-    squall(&project, &["init", "--force"]);
+    squall(&project, &["init", "--expand", "--force"]);
     assert_eq!(read(&project, "scenario.yaml"), text);
 }
 
@@ -57,7 +57,7 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
 fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
     let project = orders("datastore", "none", &["api"]);
     edit(&project, "compose.yaml", "'data:/data'", "");
-    expect_status(&project, "init", 0);
+    expect_status(&project, "init --expand", 0);
     let text = unwrapped(&read(&project, "scenario.yaml"));
     let parts = [
         "experiment: no faults, 4 concurrent writers",
@@ -90,18 +90,23 @@ fn run_stops_before_the_experiments_if_no_request_needs_the_datastore() {
     );
     assert!(!text.contains("kill"), "{text}");
 
-    expect_status(&project, "init", 2);
+    expect_status(&project, "init --expand", 2);
     assert_contains(
         &read(&project, "scenario.yaml"),
         &["experiment: kill store", "negative_control"],
     );
+
+    expect_status(&project, "init --force", 0);
+    expect_status(&project, "run .", 2);
+    write(&project, "scenario.yaml", &(read(&project, "scenario.yaml") + "negative_control: []"));
+    expect_status(&project, "run . --experiment 'kill store'", 0);
 }
 
 #[test]
 fn warm_up_covers_a_server_that_starts_slowly() {
     let services = "api: {image: nginx, x-squall: {use: emulator}, ports: ['80:80'], \
                     command: [sh, -c, \"sleep 20; exec nginx -g 'daemon off;'\"]}";
-    let init = squall(&project("slow", services, ""), &["init", "--output", "-"]);
+    let init = squall(&project("slow", services, ""), &["init", "--expand", "--output", "-"]);
     let text = unwrapped(&out(&init));
     let (_, rest) = text.split_once("phase: warm-up, for: ").expect(&text);
     let seconds: u64 = rest.split('s').next().unwrap().parse().unwrap();
@@ -115,7 +120,7 @@ fn service_that_starts_before_its_dependency_is_delayed_and_reported() {
         "cache: {image: nginx, x-squall: {use: emulator}, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},
         api: {image: nginx, x-squall: {use: installed}, ports: ['80:80'], command: [sh, -c,
             \"curl -s cache || { echo refused; exit 1; }; exec nginx -g 'daemon off;'\"]}";
-    let init = expect_status(&project("race", services, ""), "init --output -", 0);
+    let init = expect_status(&project("race", services, ""), "init --expand --output -", 0);
     assert_contains(&unwrapped(&out(&init)), &["Startup race: api failed", "api: 8s"]);
 }
 
@@ -284,7 +289,11 @@ fn operations_that_cannot_end_on_the_simulated_cluster_are_omitted() {
         ("standalone", standalone, "rollout_restart:", "drain:"),
     ] {
         let directory = directory_with(&format!("discovery-{name}"), &[("shop.yaml", &manifest)]);
-        let text = out(&expect_status(&directory, "init shop.yaml --use shop=stub --output -", 0));
+        let text = out(&expect_status(
+            &directory,
+            "init --expand shop.yaml --use shop=stub --output -",
+            0,
+        ));
         assert!(text.contains(present) && !text.contains(absent), "{text}");
     }
 }

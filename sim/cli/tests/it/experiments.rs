@@ -317,7 +317,7 @@ fn identical_services_share_their_experiments() {
     let others = [node("a1", "x"), node("a2", "x"), node("b1", "x"), node("b2", "y")].concat();
     edit(&project, "docker-compose.yml", "services:\n", &format!("services:\n{others}"));
 
-    expect_status(&project, "init", 0);
+    expect_status(&project, "init --expand", 0);
     let scenario = read(&project, "scenario.yaml");
     assert_contains(
         &scenario,

@@ -483,7 +483,7 @@ esac
     );
     assert!(log.contains("saving acme/web:1 (0 MB) from docker, first use only"), "{log}");
     // Discovery finds a working request to the exported image.
-    let generated = squall(&directory, &docker, "init compose.yml --output -");
+    let generated = squall(&directory, &docker, "init --expand compose.yml --output -");
     assert_contains(&out(&generated), &["experiment: no faults"]);
 }
 

@@ -245,8 +245,11 @@ fn manifests_in_subdirectories_form_one_system() {
         ] {
             crate::common::write(&project.join(root), file, text);
         }
-        let scenario =
-            crate::common::run(&project.join(start), "init . --use nginx=emulator -o -", 0);
+        let scenario = crate::common::run(
+            &project.join(start),
+            "init --expand . --use nginx=emulator -o -",
+            0,
+        );
         assert!(scenario.contains("http://api"), "{scenario}");
     }
 }

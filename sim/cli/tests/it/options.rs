@@ -28,6 +28,8 @@ const COMMANDS: [(&str, &[i32]); 8] = [
     ("validate s.yaml", &[0]),
 ];
 
+const NEED_DISCOVERY: &[(&str, &str)] = &[("validate", "depend on a discovery run")];
+
 struct Row {
     valid: &'static str,
     /// An invalid value, and a part of its error.
@@ -88,6 +90,7 @@ fn rows() -> [Row; 13] {
             library: Some(|project, is_valid| {
                 test(project).experiment(if is_valid { "kill web" } else { "nope" }).clone()
             }),
+            rejected: NEED_DISCOVERY,
             ..row("--experiment 'kill web'", "--experiment nope", "no experiment `nope`")
         },
         Row {
@@ -127,12 +130,18 @@ fn rows() -> [Row; 13] {
             }),
             ..row("--profile extra", "--profile broken", "nope")
         },
-        row(
-            "--call-fault 'response-lost web web GET /'",
-            "--call-fault 'response-lost nope web GET /'",
-            "nope",
+        Row {
+            rejected: NEED_DISCOVERY,
+            ..row(
+                "--call-fault 'response-lost web web GET /'",
+                "--call-fault 'response-lost nope web GET /'",
+                "nope",
+            )
+        },
+        flag(
+            "--explore",
+            &[("compare", "needs the same faults on both sides"), ("validate", "does not accept")],
         ),
-        flag("--explore", &[("compare", "needs the same faults on both sides")]),
         flag("--branch 1s:3", &[("shrink", "cannot be saved"), ("init", "cannot be saved")]),
         flag("--shift-steps", &[]),
     ]

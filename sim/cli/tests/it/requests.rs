@@ -67,7 +67,7 @@ fn project(name: &str, ports: &str) -> PathBuf {
 /// Asserts that `squall init` derives a write from `example`, and that the scenario has `parts`.
 #[track_caller]
 fn assert_derives(project: &Path, example: &str, parts: &[&str]) {
-    let output = squall(project, &["init", "--output", "-", "--request", example]);
+    let output = squall(project, &["init", "--expand", "--output", "-", "--request", example]);
     assert!(output.status.success(), "{}", combined(&output));
     let text = unwrapped(&out(&output));
     assert_contains(&text, &["- set:", "/orders"]);
@@ -143,7 +143,7 @@ fn tests_that_send_no_http_are_inconclusive() {
 #[test]
 fn help_shows_the_option_if_no_write_is_known() {
     let output = expect_status(&static_site("hint"), "run .", 0);
-    let hint = "--request 'curl -d BODY URL' or --test 'tests: CMD'";
+    let hint = "--request 'curl -d BODY URL', or with `workload: {service: tests, command: CMD}`";
     assert_contains(&err(&output), &[hint]);
 }
 
@@ -153,7 +153,7 @@ fn unverified_write_is_inconclusive_and_its_credentials_are_not_recorded() {
     let option = "--request 'curl -u ann:hunter2x -d name=x localhost:8080/orders'";
     let text = unwrapped(&run(&project, &format!("run . {option} --record run.json"), 2));
     assert_contains(&text, &["no write example could be verified", "'*** POST /orders'"]);
-    assert!(!text.contains("squall init") && !text.contains("are sent to"), "{text}");
+    assert!(!text.contains("--expand") && !text.contains("are sent to"), "{text}");
     assert!(!(text + &read(&project, "run.json")).contains("hunter2x"));
     assert_contains(&run(&project, "run run.json", 254), &["pass the original `--request` again"]);
     run(&project, &format!("run run.json {option}"), 2);
@@ -177,7 +177,7 @@ fn invalid_example_is_named_and_starts_nothing() {
         (". --request 'curl -d @/etc/passwd x'", "--allow-path"),
         (". --request 'tets: pytest'", "no service `tets`"),
         (". --request 'curl x' --test 'tests: true'", "cannot be used with `--test`"),
-        ("other/s.yaml --request 'curl x'", "with other/s.yaml help: name the Compose file"),
+        ("other/s.yaml --request 'curl x'", "other/s.yaml lacks help: add `experiments: default`"),
     ] {
         assert_contains(&unwrapped(&run(&project, &format!("run {arguments}"), 254)), &[problem]);
     }

@@ -116,7 +116,8 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
         1,
     );
     run(&project, "shrink x.yaml --max-runs 1 --output shrunk.yaml", 1);
-    run(&project, "init compose.yaml", 2);
+    run(&project, "init --expand compose.yaml", 2);
+    run(&project, "init compose.yaml --output -", 0);
     run(&project, "validate x.yaml compose.yaml", 0);
     let files = "run.json run.html run.xml run.md perfetto.json run.trace why.svg sweep.json \
         sweep.html sweep.xml shrunk.yaml";
@@ -250,7 +251,7 @@ fn credentials_of_a_request_are_variables_in_a_scenario_and_in_a_finding() {
     let files = [("compose.yaml", compose), ("app/api.py", API), ("example.curl", REQUEST)];
     let project = directory_with("secrets-of-a-request", &files);
     let help = "--allow-env SID_COOKIE --allow-env TOKEN`";
-    let text = run(&project, "init --output - --request example.curl", 0);
+    let text = run(&project, "init --expand --output - --request example.curl", 0);
     assert_contains(&text, &["${CLIENT_ACCESS}", "sid=${SID_COOKIE}", "token=${TOKEN}", help]);
 
     let line = "run . --request example.curl";

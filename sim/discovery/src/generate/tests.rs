@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use squall_scenario::file::explore::ExploreFault;
 use squall_scenario::file::write::write;
-use squall_scenario::file::{LoadChange, ScenarioPhase};
+use squall_scenario::file::{LoadChange, ScenarioPhase, StepAction};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
 use super::*;
@@ -92,7 +92,6 @@ fn known_writes_get_the_experiments_of_their_datastore_first() {
             "power loss of db",
             "replace db",
             "kill api",
-            "kill tests",
             "partition api from db",
             "lose a response from db to api",
             "lose a request from api to db",
@@ -187,9 +186,30 @@ phases:
 }
 
 #[test]
+fn experiments_keep_the_load_that_the_own_phases_leave() {
+    let generated = |load: &str, goal| {
+        let phases =
+            format!("phases: [{{phase: a, for: 1s}}, {{phase: b, for: 1s, load: {load}}}]");
+        generated(&plan(&format!("{HEAD}{CLIENT}{phases}")), &probes(COMMAND), goal)
+    };
+    let off = generated("off", SIMULATION);
+    assert!(off.steps().all(|it| it.action.fault().is_some()));
+    assert!(off.phases.iter().all(|it| !it.is_experiment || it.load.is_empty()));
+    assert_eq!(phase(&off, "no faults").expect, []);
+
+    let slow = generated("3s", SIMULATION);
+    let restored = StepAction::Load(phase(&slow, "b").load.clone());
+    assert_eq!(phase(&slow, "kill db").steps.last().unwrap().action, restored);
+    assert_eq!(phase(&generated("3s", REAL), "kill db").steps.len(), 1, "no burst");
+}
+
+#[test]
 fn clients_that_verify_no_writes_must_need_the_datastore() {
-    let scenario = generated(&plan(&format!("{HEAD}{CLIENT}")), &probes(COMMAND), SIMULATION);
-    assert_eq!(scenario.negative_control, Some(vec!["db".to_owned().into()]));
+    for rest in ["", WORKLOAD] {
+        let plan = plan(&format!("{HEAD}{CLIENT}{rest}"));
+        let scenario = generated(&plan, &probes(COMMAND), SIMULATION);
+        assert_eq!(scenario.negative_control, Some(vec!["db".to_owned().into()]));
+    }
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Scenario {
         self.invariants.clear();
     }
 
-    /// Has the effect of a top-level `workload`, and replaces the scenario's first workload, if any.
+    /// Has the effect of a top-level `workload`, and replaces the scenario's first workload and its repetitions, if any.
     pub(crate) fn set_workload(&mut self, workload: ExecStep) {
         if let Some(default) = &mut self.default_experiments {
             self.generated_workload = None;
@@ -45,6 +45,20 @@ impl Scenario {
             let description = "A test runs against the system.";
             return self.use_single_phase(description, "workload", PhaseLength::Workload(workload));
         }
+        let first = self.workloads().next().cloned();
+        for step in self.phases.iter_mut().flat_map(|phase| &mut phase.steps) {
+            if let StepAction::Exec(exec) = &mut step.action
+                && exec.every.is_some()
+                && first.as_ref().is_some_and(|it| it.command == exec.command)
+            {
+                let ExecStep { every, within, tolerates_faults, .. } = *exec;
+                *exec = ExecStep { every, within, tolerates_faults, ..workload.clone() };
+            }
+        }
+        if first.is_some_and(|it| it.every.is_some()) {
+            return;
+        }
+
         let mut phases = self.phases.iter_mut();
         if let Some(phase) = phases.find(|phase| phase.length.workload().is_some()) {
             let within = phase.length.workload().and_then(|exec| exec.within);

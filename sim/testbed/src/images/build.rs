@@ -43,7 +43,7 @@ pub(crate) fn build_on_docker(plan: &squall_scenario::ScenarioPlan) -> Result<()
         return Ok(());
     }
 
-    let store = super::store().map_err(|error| error.to_string())?;
+    let store = super::cache::store().map_err(|error| error.to_string())?;
     let finder = ImageFinder::new(store, Vec::new()).with_engines(vec!["docker".into()]);
     // A build removes the old tags of its service, except those that a session has locked.
     let mut sessions = Vec::new();

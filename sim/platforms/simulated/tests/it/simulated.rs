@@ -405,8 +405,8 @@ fn trace_file_has_one_line_per_event_and_write_errors_are_reported() {
     let record = simulate_with(&plan, &options);
     let lines = std::fs::read_to_string(trace).unwrap().lines().count() as u64;
     assert!(lines >= record.summary.events, "{lines} lines, {} events", record.summary.events);
-    let options =
-        RunOptions { seed: 1, trace: Some("/nonexistent/x".into()), ..RunOptions::default() };
+    let trace = test_directory("trace").join("missing/scenario.trace");
+    let options = RunOptions { seed: 1, trace: Some(trace), ..RunOptions::default() };
     let error = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap_err();
     assert!(matches!(error, RunError::Trace { .. }), "{error}");
 }

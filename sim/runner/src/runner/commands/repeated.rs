@@ -1,24 +1,26 @@
-//! Commands with `every`. Such a command is load: it may fail from a fault until its first success after healing.
+//! Commands with `every`. Such a command is load: it may fail after a fault, and must work again after healing.
 
 use std::time::Duration;
 
+use squall_check::verdict::Recovery;
 use squall_record::{PropertyExample, PropertyKind, Symptom, micros};
 use squall_scenario::file::{ExecStep, REPEATED_TIMEOUT};
 use squall_scenario::units::text::duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{CommandRunner, Evidence, Incomplete, RETRY_INTERVAL, cannot_run};
 use crate::platform::CommandError;
 
-/// The longest pause between two attempts after healing. An attempt can be a whole test suite.
-const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(16);
+/// The longest pause between two attempts after healing. An attempt can be a whole test suite, but it may also
+/// replace only one stale connection of a pool.
+const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(4);
 
 /// The repeated commands of a run.
 #[derive(Default)]
 pub(super) struct Repetitions {
-    /// The commands that have started, each with the time since which it has worked.
-    commands: Vec<(ExecStep, u64)>,
+    /// The commands that have started.
+    commands: Vec<ExecStep>,
     /// The number of commands that are being repeated.
     active: u32,
     is_stopping: bool,
@@ -28,7 +30,7 @@ pub(super) struct Repetitions {
 enum Attempt {
     Passed,
     /// It is not recorded, because a fault may have caused it.
-    Excused(Failure),
+    Excused(Box<Failure>),
     /// It has decided the result of the command.
     Final,
 }
@@ -39,21 +41,17 @@ type Failure = (String, Option<Evidence>);
 impl CommandRunner<'_> {
     /// Runs a command with `pause` between its executions, until [`Self::stop_repeating`].
     pub(super) async fn repeat(&self, exec: ExecStep, pause: Duration) {
-        let mut index = 0;
         self.repetitions.send_modify(|state| {
-            let is_same = |(other, _): &(ExecStep, _)| {
+            let is_same = |other: &ExecStep| {
                 other.target.value == exec.target.value && other.command == exec.command
             };
-            index = state.commands.iter().position(is_same).unwrap_or(state.commands.len());
-            match state.commands.get_mut(index) {
-                Some((known, _)) => known.clone_from(&exec),
-                None => state.commands.push((exec.clone(), 0)),
-            }
+            state.commands.retain(|other| !is_same(other));
+            state.commands.push(exec.clone());
             state.active += 1;
         });
 
         loop {
-            let attempt = self.attempt(index, !exec.tolerates_faults).await;
+            let attempt = self.attempt(&exec).await;
             let stopped = wait_for(&self.repetitions, |state| state.is_stopping);
             if matches!(attempt, Attempt::Final) || timeout(pause, stopped).await.is_ok() {
                 break;
@@ -74,45 +72,58 @@ impl CommandRunner<'_> {
         self.repetitions.send_modify(|state| state.is_stopping = false);
     }
 
-    /// Runs each repeated command again, after healing. If a fault has occurred since it last did so, the command
-    /// is retried for `within`.
+    /// Runs each repeated command again, after healing.
     pub(in crate::runner) async fn confirm_recovery(&self, within: Duration) {
-        let count = self.repetitions.borrow().commands.len();
-        for index in 0..count {
-            let deadline = Instant::now() + within;
-            let mut pause = RETRY_INTERVAL;
-            while let Attempt::Excused(failure) = self.attempt(index, true).await {
-                let left = deadline.saturating_duration_since(Instant::now());
-                if left.is_zero() {
-                    self.record_no_recovery(index, within, failure);
-                    break;
-                }
-                sleep(pause.min(left)).await;
-                pause = (2 * pause).min(RETRY_INTERVAL_MAX);
+        let commands = self.repetitions.borrow().commands.clone();
+        for exec in commands {
+            if let Err(failure) = self.wait_for_successes(&exec, within).await {
+                self.record_no_recovery(&exec, within, *failure);
             }
-            let now_us = micros(self.runner.platform.now());
-            self.repetitions.send_modify(|state| state.commands[index].1 = now_us);
         }
     }
 
-    /// Executes a command once, and records its result unless it `may_fail` and follows a fault.
-    async fn attempt(&self, index: usize, may_fail: bool) -> Attempt {
-        let (exec, works_since_us) = self.repetitions.borrow().commands[index].clone();
+    /// Repeats a command until it has only succeeded for the short quiet seconds, which must begin `within` this
+    /// time. A single success could be that of the one replica or connection that works.
+    async fn wait_for_successes(
+        &self,
+        exec: &ExecStep,
+        within: Duration,
+    ) -> Result<(), Box<Failure>> {
+        let deadline = Instant::now() + within;
+        let mut works_since = Instant::now();
+        let mut backoff = RETRY_INTERVAL;
+        loop {
+            match self.attempt(exec).await {
+                Attempt::Final => return Ok(()),
+                Attempt::Passed if !self.has_faults() => return Ok(()),
+                Attempt::Passed if works_since.elapsed() >= Recovery::SHORT_QUIET => return Ok(()),
+                Attempt::Passed => sleep(RETRY_INTERVAL).await,
+                Attempt::Excused(failure) if Instant::now() >= deadline => return Err(failure),
+                Attempt::Excused(_) => {
+                    sleep_until(deadline.min(Instant::now() + backoff)).await;
+                    backoff = (2 * backoff).min(RETRY_INTERVAL_MAX);
+                    works_since = Instant::now();
+                }
+            }
+        }
+    }
+
+    /// Executes a command once, and records its result unless a fault excuses it.
+    async fn attempt(&self, exec: &ExecStep) -> Attempt {
         let limit = exec.within.map_or(REPEATED_TIMEOUT, |time| time.0);
-        let result = self.execute(&exec, sleep(limit)).await;
-        let follows_fault = self.runner.journal.with(|events, _| {
-            events.iter().any(|event| event.at_us >= works_since_us && event.is_disruptive())
-        });
-        let is_excused = may_fail && follows_fault;
+        let result = self.execute(exec, sleep(limit)).await;
+        let follows_fault = self.has_faults();
+        let is_excused = follows_fault && !exec.tolerates_faults;
+        let excuse = |detail, evidence| Attempt::Excused(Box::new((detail, evidence)));
 
         let reason = match result {
             Ok(completed) => {
-                let Some(name) = self.enabled_property(&exec) else { return Attempt::Passed };
+                let Some(name) = self.enabled_property(exec) else { return Attempt::Passed };
                 let (holds, detail, evidence) = self.check(completed, exec.status, None);
                 // A command can exit with 0 although a test failed.
                 let has_passed = holds && evidence.report.failed().next().is_none();
                 if !has_passed && is_excused {
-                    return Attempt::Excused((detail, Some(evidence)));
+                    return excuse(detail, Some(evidence));
                 }
                 self.record(&name, PropertyKind::Command, (holds, detail, evidence));
                 return if has_passed { Attempt::Passed } else { Attempt::Final };
@@ -120,25 +131,21 @@ impl CommandRunner<'_> {
             // The fault has stopped the command's own container, which says nothing about the system.
             Err(Incomplete::Platform(
                 error @ (CommandError::NotRunning | CommandError::ContainerStopped),
-            )) if follows_fault => return Attempt::Excused((cannot_run(&exec, &error), None)),
-            Err(Incomplete::Platform(error)) => cannot_run(&exec, &error),
+            )) if follows_fault => return excuse(cannot_run(exec, &error), None),
+            Err(Incomplete::Platform(error)) => cannot_run(exec, &error),
             Err(Incomplete::TimedOut) if is_excused => {
-                return Attempt::Excused((
-                    format!("still running after {}", duration(limit)),
-                    None,
-                ));
+                return excuse(format!("still running after {}", duration(limit)), None);
             }
             Err(Incomplete::TimedOut) => {
                 format!("still running after {}; raise `within`", duration(limit))
             }
         };
-        self.give_up(&exec, reason);
+        self.give_up(exec, reason);
         Attempt::Final
     }
 
-    fn record_no_recovery(&self, index: usize, within: Duration, (detail, evidence): Failure) {
-        let exec = self.repetitions.borrow().commands[index].0.clone();
-        let Some(name) = self.enabled_property(&exec) else { return };
+    fn record_no_recovery(&self, exec: &ExecStep, within: Duration, (detail, evidence): Failure) {
+        let Some(name) = self.enabled_property(exec) else { return };
         let detail = format!("still fails {} after healing: {detail}", duration(within));
         if let Some(evidence) = evidence {
             return self.record(&name, PropertyKind::Command, (false, detail, evidence));

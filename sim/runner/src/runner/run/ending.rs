@@ -43,9 +43,7 @@ impl ScenarioRun<'_> {
             return false;
         }
 
-        if is_quiet {
-            self.confirm_recovery(rules).await;
-        }
+        self.confirm_recovery(rules).await;
         self.evaluate_properties(ending, rules).await;
         self.make_final_reads(ending, is_quiet).await && is_quiet
     }

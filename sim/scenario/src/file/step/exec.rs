@@ -39,9 +39,9 @@ pub struct ExecStep {
     /// after the last phase, or 10m with `every`.
     pub within: Option<Time>,
     /// Repeat the command with this pause, until the end of its experiment or else of the phases. It
-    /// may fail from a fault until the system has recovered, and must then succeed. Default: once.
+    /// may fail after a fault, and must work again after healing. Default: once.
     pub every: Option<Time>,
-    /// With `every`: the command must also succeed during faults. Default: false.
+    /// With `every`: the command must also succeed during faults, while its container runs. Default: false.
     #[serde(default, skip_serializing_if = "is_default")]
     pub tolerates_faults: bool,
     /// Schedule the command as a driver of a test template. A fault or an `eventually` property may
