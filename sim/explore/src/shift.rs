@@ -9,9 +9,12 @@ use std::time::Duration;
 
 use squall_fault::SeededRandom;
 use squall_scenario::Scenario;
-use squall_scenario::file::{PhaseLength, ScenarioPhase, ScenarioStep};
+use squall_scenario::file::{PhaseLength, ScenarioPhase, ScenarioStep, StepAction};
 
 use crate::layout::SystemLayout;
+
+/// The longest time from a fault to a change of load that ends a burst with it.
+const BURST_END: Duration = Duration::from_millis(1);
 
 /// Returns true for a fault or another change to the system that starts at a fixed time.
 pub(crate) fn is_timed(step: &ScenarioStep) -> bool {
@@ -41,7 +44,7 @@ pub(crate) fn shift_steps(scenario: &Scenario, layout: &SystemLayout, seed: u64)
                 let previous = shifted.phases[..number].last().filter(|_| moves_phase);
                 let (target, time) = match previous.and_then(|it| it.length.fixed()) {
                     Some(end) => (number - 1, end),
-                    None => (number, shifted.phases[number].steps[index].at),
+                    None => (number, start_of(&shifted.phases[number], index)),
                 };
                 let target = &mut shifted.phases[target];
                 let earliest = if healed.is_none() { earliest_time(target, time) } else { time };
@@ -55,6 +58,16 @@ pub(crate) fn shift_steps(scenario: &Scenario, layout: &SystemLayout, seed: u64)
         start += length_max;
     }
     shifted
+}
+
+/// Returns the time of a step or, if a burst of load ends right after it, the start of that burst. Otherwise a delay
+/// would make the burst much longer.
+fn start_of(phase: &ScenarioPhase, index: usize) -> Duration {
+    let time = phase.steps[index].at;
+    let is_load = |step: &ScenarioStep| matches!(step.action, StepAction::Load(_));
+    let mut later = phase.steps.iter().filter(|it| it.at > time && it.at - time <= BURST_END);
+    let previous = phase.steps.iter().filter(|it| it.at < time).max_by_key(|it| it.at);
+    previous.filter(|it| is_load(it) && later.any(is_load)).map_or(time, |it| it.at)
 }
 
 /// Returns how far `time` can be moved back without a change to the order of the steps.
@@ -101,6 +114,15 @@ mod tests {
         }
         assert!(all.iter().any(|one| one[1] < 2_000) && all.iter().any(|one| one[1] > 8_000));
         assert!(all.iter().any(|one| one[3] - one[1] > 6_000));
+    }
+
+    #[test]
+    fn burst_of_load_moves_with_its_fault() {
+        let all = times(
+            "{phase: p, for: 3s, steps: [{at: 1s, load: 8000/s}, {at: 1005ms, reset: a}, {at: 1006ms, load: on}]}",
+        );
+        assert!(all.iter().all(|one| one[3] - one[1] == 6), "{all:?}");
+        assert!(all.iter().any(|one| one[1] > 2_000));
     }
 
     #[test]
