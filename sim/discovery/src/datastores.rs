@@ -15,6 +15,7 @@ use squall_scenario::{OutlineUnit, PlannedSystem};
 
 use crate::experiment::{ExperimentPlanner, SECOND, on_hosts};
 use crate::services::is_target;
+use crate::software;
 use crate::targets::{Replica, Target};
 
 impl ExperimentPlanner<'_> {
@@ -33,6 +34,7 @@ impl ExperimentPlanner<'_> {
         let unit = target.unit;
         let name = slice::from_ref(&unit.name);
         let pod = &unit.pods[..1];
+        let files = &self.found.datastores[&unit.name];
         let replace = |step| {
             self.interrupting(
                 &format!("replace {}", target.first().label),
@@ -56,7 +58,12 @@ impl ExperimentPlanner<'_> {
                 let replacement = self.down_and_up(service, &system.services);
                 let replacement =
                     replacement.or_else(|| (is_replaceable && !is_redeployed).then(recreate));
-                (replacement, !service.mounts.is_empty(), !service.volumes.is_empty())
+                // A power loss keeps the changes to a shared volume. One with the source code has no data.
+                let is_shared = |file: &String| {
+                    service.volumes.iter().any(|it| Path::new(file).starts_with(&it.0))
+                };
+                let shares_data = !files.is_empty() && files.iter().all(is_shared);
+                (replacement, !service.mounts.is_empty(), shares_data)
             }
             PlannedSystem::Kubernetes(system, _) => {
                 let mut all = system.workloads.iter();
@@ -77,8 +84,10 @@ impl ExperimentPlanner<'_> {
 
         // For an application that keeps its data in memory, a power loss would repeat the kill. One
         // with a mount may store the values compressed or encrypted.
-        let has_files =
-            !is_redeployed || !self.found.datastores[&unit.name].is_empty() || has_mounts;
+        let has_files = !is_redeployed
+            || !files.is_empty()
+            || has_mounts
+            || software::datastores(self.plan).contains(&unit.name);
         let replicas = target.replicas().into_iter();
         let replicas = replicas.filter(|_| self.is_simulated && !shares_volume && has_files);
         let power_losses = replicas.map(|Replica { label, host }| {

@@ -49,9 +49,16 @@ fn plan_with(text: &str, change: impl FnOnce(Scenario) -> Scenario) -> ScenarioP
     let path = directory.path();
     std::fs::create_dir(path.join("old")).unwrap();
     let old = COMPOSE.replacen("example/api", "example/api:1", 1);
-    for (file, text) in
-        [("compose.yaml", COMPOSE), ("old/compose.yaml", &old), ("app.yaml", MANIFESTS)]
-    {
+    let shared = COMPOSE
+        .replace("volumes: ['", "volumes: ['code:/app', '")
+        .replace("infinity]", "infinity], volumes: ['code:/app']")
+        .replace("{data: {}}", "{data: {}, code: {}}");
+    for (file, text) in [
+        ("compose.yaml", COMPOSE),
+        ("old/compose.yaml", &old),
+        ("shared.yaml", &shared),
+        ("app.yaml", MANIFESTS),
+    ] {
         std::fs::write(path.join(file), text).unwrap();
     }
     let scenario = change(Scenario::read("s.yaml".into(), text).unwrap());
@@ -164,6 +171,18 @@ fn fault_occurs_while_its_target_handles_the_command() {
     {
         let [command, fault] = &phase(&scenario, name).steps[..] else { panic!("{name}") };
         assert_eq!(fault.at - command.at, Duration::from_millis(peak_ms), "{name}");
+    }
+}
+
+#[test]
+fn power_loss_is_omitted_only_if_all_data_is_on_a_shared_volume() {
+    let plan = plan(&format!("{}{WORKLOAD}", HEAD.replace("compose.yaml", "shared.yaml")));
+    for (files, is_generated) in
+        [("[]", true), (r#"["/app/a", "/var/b"]"#, true), (r#"["/app/a"]"#, false)]
+    {
+        let probes = probes(&COMMAND.replace(r#"{"db": []}"#, &format!(r#"{{"db": {files}}}"#)));
+        let names = generated(&plan, &probes, SIMULATION).experiments();
+        assert_eq!(names.iter().any(|it| it == "power loss of db"), is_generated, "{files}");
     }
 }
 
