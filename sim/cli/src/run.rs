@@ -228,7 +228,7 @@ fn report_discovery_run(
     if args.run.selection.requests.is_empty() && !has_examples {
         help += &format!(", and `{init}` writes a scenario in which you can set the requests");
     } else {
-        help += ", and a `workload` in the scenario of `squall init` runs your own script instead";
+        help += ", and `clients` or a `workload` in a scenario can replace the examples";
     }
     args.output.print_note(help);
 

@@ -37,9 +37,7 @@ pub(crate) fn describe(found: &Discovery, written: &Scenario) -> String {
         } else {
             "Its failures between a fault and the recovery are not checked"
         };
-        // The arguments may have a password.
-        let name = exec.label();
-        format!("Repeats `{name}` in {}. {failures}.", exec.target.value)
+        format!("Repeats the workload in {}. {failures}.", exec.target.value)
     }));
     summary.extend(found.notes.iter().cloned());
     let details = found.requests.iter().map(|SelectedRequest { url, host, services, .. }| {

@@ -37,6 +37,40 @@ fn command_may_fail_during_a_fault_unless_it_tolerates_faults() {
     let text = run_unwrapped(&strict, "run .", 1);
     assert_contains(&text, &["FAIL kill web", "suite exits with 0"]);
     run(&strict, "run squall/findings/s-kill-web.yaml", 1);
+    run(&strict, &format!("run . --test \"tests: bash -c '{PROBE}'\""), 1);
+}
+
+#[test]
+#[needs(GUESTS)]
+fn accepted_failure_during_a_fault_does_not_hide_a_command_that_never_recovers() {
+    let script = format!("[ ! -e /tmp/broken ]; ({PROBE}) || {{ true; exit 1; }}");
+    let project = project("accepted", &script, ", tolerates_faults: true");
+    run(&project, "run .", 1);
+    let finding = "squall/findings/s-kill-web.yaml";
+    write(&project, finding, &format!("{}accepted: one replica\n", read(&project, finding)));
+    assert_contains(&run(&project, "run . --experiment 'kill web'", 0), &["known"]);
+
+    edit(&project, "s.yaml", "{ true;", "{ touch /tmp/broken;");
+    let text = run_unwrapped(&project, "run . --experiment 'kill web'", 1);
+    assert_contains(&text, &["suite exits with 0 after healing"]);
+}
+
+#[test]
+#[needs(GUESTS)]
+fn confirmation_keeps_the_pause_of_a_command() {
+    let script =
+        "read last </tmp/t || last=0; echo $EPOCHSECONDS >/tmp/t; ((EPOCHSECONDS - last > 5))";
+    let project = project("limited", PROBE, "");
+    let exec = format!(
+        "{{service: tests, command: [bash, -c, '{script}'], every: 10s, tolerates_faults: true}}"
+    );
+    let steps = format!("[{{exec: {exec}}}, {{at: 1s, kill: web, for: 1s}}]");
+    write(
+        &project,
+        "s.yaml",
+        &format!("{HEAD}negative_control: []\nphases: [{{phase: p, for: 21s, steps: {steps}}}]"),
+    );
+    run(&project, "run s.yaml", 0);
 }
 
 #[test]
@@ -47,18 +81,26 @@ fn command_must_succeed_after_the_recovery() {
     {
         let script = format!("[ ! -e /tmp/broken ] || {broken}; ({PROBE}) || touch /tmp/broken");
         let text = run_unwrapped(&project(name, &script, ""), "run . --experiment 'kill web'", 1);
-        assert_contains(&text, &["still fails 2m after healing", detail]);
+        assert_contains(
+            &text,
+            &["suite exits with 0 after healing", "still fails after 2m", detail],
+        );
     }
 }
 
 #[test]
 #[needs(GUESTS)]
 fn intermittent_failures_are_excused_only_if_they_end() {
-    for (name, last, status) in [("stale", 4, 0), ("alternating", 9999, 1)] {
-        // After the outage, every second execution fails, up to the `last` one.
+    for (name, succeeds, status) in [
+        ("stale", "((n % 2 == 0 || n > 4))", 0),
+        ("alternating", "((n % 2 == 0))", 1),
+        ("streaks", "((n % 8 < 5))", 1),
+        ("slow", "sleep 4; ((n % 10 == 0))", 1),
+    ] {
+        // `n` counts the executions after the outage.
         let script = format!(
             "({PROBE}) || {{ echo 0 >/tmp/n; exit 1; }}; [ -e /tmp/n ] || exit 0; read n </tmp/n; \
-             echo $((n + 1)) >/tmp/n; ((n % 2 == 0 || n > {last}))"
+             echo $((n + 1)) >/tmp/n; {succeeds}"
         );
         run(&project(name, &script, ""), "run . --experiment 'kill web'", status);
     }
@@ -166,7 +208,7 @@ fn test_option_says_how_to_get_faults() {
     run(&project, &format!("init {options}"), 0);
     assert_contains(
         &run_unwrapped(&project, "run .", 0),
-        &["Repeats `curl` in web", "ok kill web"],
+        &["Repeats the workload in web", "ok kill web"],
     );
 }
 

@@ -36,7 +36,10 @@ impl Scenario {
     pub(crate) fn set_workload(&mut self, workload: ExecStep) {
         if let Some(default) = &mut self.default_experiments {
             self.generated_workload = None;
-            default.workload = Some(workload);
+            default.workload = Some(match default.workload.take() {
+                Some(old) => old.with_command_of(&workload),
+                None => workload,
+            });
             return;
         }
         if self.is_starter {
@@ -49,10 +52,11 @@ impl Scenario {
         for step in self.phases.iter_mut().flat_map(|phase| &mut phase.steps) {
             if let StepAction::Exec(exec) = &mut step.action
                 && exec.every.is_some()
-                && first.as_ref().is_some_and(|it| it.command == exec.command)
+                && first.as_ref().is_some_and(|it| {
+                    it.target.value == exec.target.value && it.command == exec.command
+                })
             {
-                let ExecStep { every, within, tolerates_faults, .. } = *exec;
-                *exec = ExecStep { every, within, tolerates_faults, ..workload.clone() };
+                *exec = exec.with_command_of(&workload);
             }
         }
         if first.is_some_and(|it| it.every.is_some()) {
@@ -73,6 +77,12 @@ impl Scenario {
 }
 
 impl ExecStep {
+    /// Returns `other`, repeated and limited as this command is.
+    fn with_command_of(&self, other: &Self) -> Self {
+        let Self { every, within, tolerates_faults, .. } = *self;
+        Self { every, within, tolerates_faults, ..other.clone() }
+    }
+
     /// Returns true if this step is what a top-level `workload` next to `phases` becomes.
     pub fn is_top_level_workload(&self) -> bool {
         self.within.is_some() && self.driver.is_none() && self.every.is_none()

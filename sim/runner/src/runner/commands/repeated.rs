@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use squall_check::verdict::Recovery;
 use squall_record::{PropertyExample, PropertyKind, Symptom, micros};
 use squall_scenario::file::{ExecStep, REPEATED_TIMEOUT};
 use squall_scenario::units::text::duration;
@@ -15,6 +14,13 @@ use crate::platform::CommandError;
 /// The longest pause between two attempts after healing. An attempt can be a whole test suite, but it may also
 /// replace only one stale connection of a pool.
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(4);
+
+/// The number of consecutive successes that show a recovery. A single one could be that of the one replica or
+/// connection that works.
+const SUCCESSES_MIN: u32 = 3;
+
+/// Each series of failures doubles that number up to this one, so that retrying does not end in a lucky streak.
+const SUCCESSES_MAX: u32 = 24;
 
 /// The repeated commands of a run.
 #[derive(Default)]
@@ -31,11 +37,13 @@ enum Attempt {
     Passed,
     /// It is not recorded, because a fault may have caused it.
     Excused(Box<Failure>),
-    /// It has decided the result of the command.
-    Final,
+    /// It has violated the property of the command.
+    Failed(Box<Failure>),
+    /// It has made the run inconclusive.
+    Incomplete,
 }
 
-/// The description of a failed execution, and its evidence if it has exited.
+/// The description of a failed execution, and its evidence if it has exited and is not recorded.
 type Failure = (String, Option<Evidence>);
 
 impl CommandRunner<'_> {
@@ -43,7 +51,9 @@ impl CommandRunner<'_> {
     pub(super) async fn repeat(&self, exec: ExecStep, pause: Duration) {
         self.repetitions.send_modify(|state| {
             let is_same = |other: &ExecStep| {
-                other.target.value == exec.target.value && other.command == exec.command
+                other.target.value == exec.target.value
+                    && other.command == exec.command
+                    && other.property_name() == exec.property_name()
             };
             state.commands.retain(|other| !is_same(other));
             state.commands.push(exec.clone());
@@ -51,9 +61,10 @@ impl CommandRunner<'_> {
         });
 
         loop {
-            let attempt = self.attempt(&exec).await;
+            let goes_on =
+                matches!(self.attempt(&exec).await, Attempt::Passed | Attempt::Excused(_));
             let stopped = wait_for(&self.repetitions, |state| state.is_stopping);
-            if matches!(attempt, Attempt::Final) || timeout(pause, stopped).await.is_ok() {
+            if !goes_on || timeout(pause, stopped).await.is_ok() {
                 break;
             }
         }
@@ -72,8 +83,11 @@ impl CommandRunner<'_> {
         self.repetitions.send_modify(|state| state.is_stopping = false);
     }
 
-    /// Runs each repeated command again, after healing.
+    /// Runs each repeated command again, if a fault has been injected and healed.
     pub(in crate::runner) async fn confirm_recovery(&self, within: Duration) {
+        if !self.has_faults() {
+            return;
+        }
         let commands = self.repetitions.borrow().commands.clone();
         for exec in commands {
             if let Err(failure) = self.wait_for_successes(&exec, within).await {
@@ -82,27 +96,37 @@ impl CommandRunner<'_> {
         }
     }
 
-    /// Repeats a command until it has only succeeded for the short quiet seconds, which must begin `within` this
-    /// time. A single success could be that of the one replica or connection that works.
+    /// Repeats a command until it has enough consecutive successes. Fails if it still fails after `within`.
     async fn wait_for_successes(
         &self,
         exec: &ExecStep,
         within: Duration,
     ) -> Result<(), Box<Failure>> {
+        // The command may be rate-limited.
+        let pause = exec.every.map_or(RETRY_INTERVAL, |every| every.0.max(RETRY_INTERVAL));
+        sleep(pause).await;
+
         let deadline = Instant::now() + within;
-        let mut works_since = Instant::now();
+        let (mut successes, mut required) = (0, SUCCESSES_MIN);
         let mut backoff = RETRY_INTERVAL;
         loop {
             match self.attempt(exec).await {
-                Attempt::Final => return Ok(()),
-                Attempt::Passed if !self.has_faults() => return Ok(()),
-                Attempt::Passed if works_since.elapsed() >= Recovery::SHORT_QUIET => return Ok(()),
-                Attempt::Passed => sleep(RETRY_INTERVAL).await,
-                Attempt::Excused(failure) if Instant::now() >= deadline => return Err(failure),
-                Attempt::Excused(_) => {
+                Attempt::Incomplete => return Ok(()),
+                Attempt::Passed if successes + 1 == required => return Ok(()),
+                Attempt::Passed => {
+                    successes += 1;
+                    sleep(pause).await;
+                }
+                Attempt::Excused(failure) | Attempt::Failed(failure) => {
+                    if Instant::now() >= deadline {
+                        return Err(failure);
+                    }
+                    if successes > 0 || required == SUCCESSES_MIN {
+                        required = SUCCESSES_MAX.min(2 * required);
+                    }
+                    successes = 0;
                     sleep_until(deadline.min(Instant::now() + backoff)).await;
                     backoff = (2 * backoff).min(RETRY_INTERVAL_MAX);
-                    works_since = Instant::now();
                 }
             }
         }
@@ -125,8 +149,9 @@ impl CommandRunner<'_> {
                 if !has_passed && is_excused {
                     return excuse(detail, Some(evidence));
                 }
+                let failure = (!has_passed).then(|| Box::new((detail.clone(), None)));
                 self.record(&name, PropertyKind::Command, (holds, detail, evidence));
-                return if has_passed { Attempt::Passed } else { Attempt::Final };
+                return failure.map_or(Attempt::Passed, Attempt::Failed);
             }
             // The fault has stopped the command's own container, which says nothing about the system.
             Err(Incomplete::Platform(
@@ -141,12 +166,14 @@ impl CommandRunner<'_> {
             }
         };
         self.give_up(exec, reason);
-        Attempt::Final
+        Attempt::Incomplete
     }
 
+    /// Records a check of its own, so that accepting the failures during a fault does not accept this one.
     fn record_no_recovery(&self, exec: &ExecStep, within: Duration, (detail, evidence): Failure) {
         let Some(name) = self.enabled_property(exec) else { return };
-        let detail = format!("still fails {} after healing: {detail}", duration(within));
+        let name = format!("{name} after healing");
+        let detail = format!("still fails after {}: {detail}", duration(within));
         if let Some(evidence) = evidence {
             return self.record(&name, PropertyKind::Command, (false, detail, evidence));
         }

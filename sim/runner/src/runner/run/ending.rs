@@ -86,9 +86,9 @@ impl ScenarioRun<'_> {
         }
     }
 
-    /// Requires the repeated commands to succeed, unless the run has already failed.
+    /// Requires the repeated commands to succeed, even if the run has failed: that failure may be accepted.
     pub(super) async fn confirm_recovery(&mut self, rules: &Rules) {
-        if self.commands.has_repeated() && !self.has_failed(rules) {
+        if self.commands.has_repeated() {
             let within = rules.recovery.unwrap_or_default().within.0;
             self.run_until(self.commands.confirm_recovery(within)).await;
         }
