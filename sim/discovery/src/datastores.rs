@@ -60,7 +60,9 @@ impl ExperimentPlanner<'_> {
                     replacement.or_else(|| (is_replaceable && !is_redeployed).then(recreate));
                 // A power loss keeps the changes to a shared volume. One with the source code has no data.
                 let is_shared = |file: &String| {
-                    service.volumes.iter().any(|it| Path::new(file).starts_with(&it.0))
+                    let is_in = |directory: &String| Path::new(file).starts_with(directory);
+                    service.volumes.iter().any(|it| is_in(&it.0))
+                        && !service.kept_directories.iter().any(is_in)
                 };
                 let shares_data = !files.is_empty() && files.iter().all(is_shared);
                 (replacement, !service.mounts.is_empty(), shares_data)

@@ -109,8 +109,8 @@ pub use start_time::StartTime;
 pub use step::{
     AppliedDocuments, CallMessage, CallPattern, DocumentSource, DriverMode, EVENT_CALL,
     EVENT_CONTAINER, EVENT_PEER, ExecStep, Failpoint, FailpointEvent, FaultTargets, HealScope,
-    KubectlCommand, LinkEnd, Links, REPEATED_TIMEOUT, ScenarioStep, StepAction, SyscallPattern,
-    WORKLOAD_TIMEOUT,
+    KubectlCommand, LinkEnd, Links, REPEATED_SUCCESSES_MAX, REPEATED_TIMEOUT, ScenarioStep,
+    StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
 };
 pub use system::{
     DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, ServiceCommand, StartMode, SystemSpec,

@@ -14,8 +14,9 @@ use crate::file::client::PAGES_MAX;
 use crate::file::load::ClientPaces;
 use crate::file::property::PROPERTY_TIMEOUT;
 use crate::file::{
-    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, REPEATED_TIMEOUT, Recovery,
-    RequestPace, Scenario, ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
+    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, REPEATED_SUCCESSES_MAX,
+    REPEATED_TIMEOUT, Recovery, RequestPace, Scenario, ScenarioClient, ScenarioPhase, ScenarioStep,
+    StepAction,
 };
 use crate::units::Time;
 
@@ -186,10 +187,13 @@ fn overtime(scenario: &Scenario) -> Duration {
     let setup = scenario.system.setup.iter().map(|_| scenario.system.startup_timeout);
     let recovery = scenario.recovery.unwrap_or_default().with_detection_time(Duration::MAX);
     let quiet = [recovery.within.0, recovery.quiet(), Recovery::BACKOFF_MAX];
-    // The last execution ends, and the command is then retried.
-    let repeated = scenario.exec_commands().filter(|exec| exec.every.is_some());
-    let repeated = repeated.map(|exec| exec.within.map_or(REPEATED_TIMEOUT, |time| time.0)).max();
-    let repeated = repeated.into_iter().flat_map(|limit| [limit, limit, recovery.within.0]);
+    // The last execution ends, the command is retried, and it then succeeds repeatedly.
+    let repeated = scenario.exec_commands().filter_map(|exec| {
+        let limit = exec.within.map_or(REPEATED_TIMEOUT, |time| time.0);
+        let execution = limit.saturating_add(exec.every?.0);
+        Some(execution.saturating_mul(REPEATED_SUCCESSES_MAX + 2))
+    });
+    let repeated = repeated.max().into_iter().flat_map(|time| [time, recovery.within.0]);
     let ending =
         properties.chain(quiet).chain(repeated).fold(Duration::ZERO, Duration::saturating_add);
     // An experiment may end twice.

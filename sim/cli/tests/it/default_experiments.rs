@@ -30,7 +30,10 @@ fn project(name: &str, script: &str, keys: &str) -> PathBuf {
 #[needs(GUESTS)]
 fn command_may_fail_during_a_fault_unless_it_tolerates_faults() {
     let text = run_unwrapped(&project("excused", PROBE, ""), "run .", 0);
-    assert_contains(&text, &["ok kill web", "between a fault and the recovery are not checked"]);
+    assert_contains(
+        &text,
+        &["ok kill web", "between a fault and the recovery are not checked", "0 after healing"],
+    );
     assert!(!text.contains("kill tests"), "{text}");
 
     let strict = project("strict", PROBE, ", tolerates_faults: true");
@@ -50,9 +53,13 @@ fn accepted_failure_during_a_fault_does_not_hide_a_command_that_never_recovers()
     write(&project, finding, &format!("{}accepted: one replica\n", read(&project, finding)));
     assert_contains(&run(&project, "run . --experiment 'kill web'", 0), &["known"]);
 
-    edit(&project, "s.yaml", "{ true;", "{ touch /tmp/broken;");
-    let text = run_unwrapped(&project, "run . --experiment 'kill web'", 1);
-    assert_contains(&text, &["suite exits with 0 after healing"]);
+    for (from, to) in
+        [("{ true;", "{ touch /tmp/broken;"), ("broken ];", "broken ] || sleep 9999;")]
+    {
+        edit(&project, "s.yaml", from, to);
+        let text = run_unwrapped(&project, "run . --experiment 'kill web'", 1);
+        assert_contains(&text, &["suite exits with 0 after healing", "still fails"]);
+    }
 }
 
 #[test]

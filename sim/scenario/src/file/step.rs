@@ -34,7 +34,7 @@ use crate::units::Time;
 
 pub use chaos::{AppliedDocuments, DocumentSource};
 pub use disk::ERRORS;
-pub use exec::{DriverMode, ExecStep, REPEATED_TIMEOUT, WORKLOAD_TIMEOUT};
+pub use exec::{DriverMode, ExecStep, REPEATED_SUCCESSES_MAX, REPEATED_TIMEOUT, WORKLOAD_TIMEOUT};
 use failpoint::RawFailpoint;
 pub use failpoint::{
     CallMessage, CallPattern, EVENT_CALL, EVENT_CONTAINER, EVENT_PEER, Failpoint, FailpointEvent,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use squall_record::{PropertyExample, PropertyKind, Symptom, micros};
-use squall_scenario::file::{ExecStep, REPEATED_TIMEOUT};
+use squall_scenario::file::{ExecStep, REPEATED_SUCCESSES_MAX, REPEATED_TIMEOUT};
 use squall_scenario::units::text::duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -18,9 +18,6 @@ const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(4);
 /// The number of consecutive successes that show a recovery. A single one could be that of the one replica or
 /// connection that works.
 const SUCCESSES_MIN: u32 = 3;
-
-/// Each series of failures doubles that number up to this one, so that retrying does not end in a lucky streak.
-const SUCCESSES_MAX: u32 = 24;
 
 /// The repeated commands of a run.
 #[derive(Default)]
@@ -37,9 +34,9 @@ enum Attempt {
     Passed,
     /// It is not recorded, because a fault may have caused it.
     Excused(Box<Failure>),
-    /// It has violated the property of the command.
+    /// It is recorded as a violation or, after a timeout, as inconclusive.
     Failed(Box<Failure>),
-    /// It has made the run inconclusive.
+    /// It could not run, which makes the run inconclusive.
     Incomplete,
 }
 
@@ -90,18 +87,22 @@ impl CommandRunner<'_> {
         }
         let commands = self.repetitions.borrow().commands.clone();
         for exec in commands {
-            if let Err(failure) = self.wait_for_successes(&exec, within).await {
-                self.record_no_recovery(&exec, within, *failure);
+            let Some(result) = self.wait_for_successes(&exec, within).await else { continue };
+            if result.is_err() {
+                // The ending of the run need not wait for it again.
+                self.repetitions.send_modify(|state| state.commands.retain(|it| *it != exec));
             }
+            self.record_recovery(&exec, within, result);
         }
     }
 
-    /// Repeats a command until it has enough consecutive successes. Fails if it still fails after `within`.
+    /// Repeats a command until it has enough consecutive successes. Fails if it still fails after `within`, and
+    /// returns `None` if it cannot run.
     async fn wait_for_successes(
         &self,
         exec: &ExecStep,
         within: Duration,
-    ) -> Result<(), Box<Failure>> {
+    ) -> Option<Result<(), Box<Failure>>> {
         // The command may be rate-limited.
         let pause = exec.every.map_or(RETRY_INTERVAL, |every| every.0.max(RETRY_INTERVAL));
         sleep(pause).await;
@@ -111,18 +112,19 @@ impl CommandRunner<'_> {
         let mut backoff = RETRY_INTERVAL;
         loop {
             match self.attempt(exec).await {
-                Attempt::Incomplete => return Ok(()),
-                Attempt::Passed if successes + 1 == required => return Ok(()),
+                Attempt::Incomplete => return None,
+                Attempt::Passed if successes + 1 == required => return Some(Ok(())),
                 Attempt::Passed => {
                     successes += 1;
                     sleep(pause).await;
                 }
                 Attempt::Excused(failure) | Attempt::Failed(failure) => {
                     if Instant::now() >= deadline {
-                        return Err(failure);
+                        return Some(Err(failure));
                     }
                     if successes > 0 || required == SUCCESSES_MIN {
-                        required = SUCCESSES_MAX.min(2 * required);
+                        // Otherwise retrying could end in a lucky streak.
+                        required = REPEATED_SUCCESSES_MAX.min(2 * required);
                     }
                     successes = 0;
                     sleep_until(deadline.min(Instant::now() + backoff)).await;
@@ -140,7 +142,7 @@ impl CommandRunner<'_> {
         let is_excused = follows_fault && !exec.tolerates_faults;
         let excuse = |detail, evidence| Attempt::Excused(Box::new((detail, evidence)));
 
-        let reason = match result {
+        match result {
             Ok(completed) => {
                 let Some(name) = self.enabled_property(exec) else { return Attempt::Passed };
                 let (holds, detail, evidence) = self.check(completed, exec.status, None);
@@ -151,29 +153,35 @@ impl CommandRunner<'_> {
                 }
                 let failure = (!has_passed).then(|| Box::new((detail.clone(), None)));
                 self.record(&name, PropertyKind::Command, (holds, detail, evidence));
-                return failure.map_or(Attempt::Passed, Attempt::Failed);
+                failure.map_or(Attempt::Passed, Attempt::Failed)
             }
             // The fault has stopped the command's own container, which says nothing about the system.
             Err(Incomplete::Platform(
                 error @ (CommandError::NotRunning | CommandError::ContainerStopped),
-            )) if follows_fault => return excuse(cannot_run(exec, &error), None),
-            Err(Incomplete::Platform(error)) => cannot_run(exec, &error),
-            Err(Incomplete::TimedOut) if is_excused => {
-                return excuse(format!("still running after {}", duration(limit)), None);
+            )) if follows_fault => excuse(cannot_run(exec, &error), None),
+            Err(Incomplete::Platform(error)) => {
+                self.give_up(exec, cannot_run(exec, &error));
+                Attempt::Incomplete
             }
             Err(Incomplete::TimedOut) => {
-                format!("still running after {}; raise `within`", duration(limit))
+                let detail = format!("still running after {}", duration(limit));
+                if is_excused {
+                    return excuse(detail, None);
+                }
+                self.give_up(exec, format!("{detail}; raise `within`"));
+                Attempt::Failed(Box::new((detail, None)))
             }
-        };
-        self.give_up(exec, reason);
-        Attempt::Incomplete
+        }
     }
 
     /// Records a check of its own, so that accepting the failures during a fault does not accept this one.
-    fn record_no_recovery(&self, exec: &ExecStep, within: Duration, (detail, evidence): Failure) {
+    fn record_recovery(&self, exec: &ExecStep, within: Duration, result: Result<(), Box<Failure>>) {
         let Some(name) = self.enabled_property(exec) else { return };
         let name = format!("{name} after healing");
-        let detail = format!("still fails after {}: {detail}", duration(within));
+        let holds = result.is_ok();
+        let (detail, evidence) = result.err().map_or_default(|failure| {
+            (format!("still fails after {}: {}", duration(within), failure.0), failure.1)
+        });
         if let Some(evidence) = evidence {
             return self.record(&name, PropertyKind::Command, (false, detail, evidence));
         }
@@ -186,7 +194,7 @@ impl CommandRunner<'_> {
         };
         let properties = &mut self.runner.journal.reports().properties;
         let state = properties.entry(&name, PropertyKind::Command);
-        state.evaluate(false, detail, example, Some(Symptom::default()));
+        state.evaluate(holds, detail, example, Some(Symptom::default()));
     }
 }
 

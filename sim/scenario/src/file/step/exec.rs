@@ -16,6 +16,9 @@ pub const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The same for each execution of a repeated command.
 pub const REPEATED_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// The most consecutive successes that a repeated command needs after healing.
+pub const REPEATED_SUCCESSES_MAX: u32 = 24;
+
 /// The shortest pause of a repeated command.
 const EVERY_MIN: Duration = Duration::from_millis(10);
 
