@@ -184,7 +184,7 @@ fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let Some(RequestHint { test_service }) = hint.filter(|_| is_shown) else { return };
     let tests = test_service.unwrap_or("SERVICE".to_owned());
     print_stderr(format_args!(
-        "help: test writes with --request 'curl -d BODY URL', or with `workload: {{service: {tests}, command: CMD}}` in the scenario of `squall init`"
+        "help: test writes with --request 'curl -d BODY URL', or with your tests: `squall init --test '{tests}: CMD'`"
     ));
 }
 

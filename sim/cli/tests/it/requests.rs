@@ -143,7 +143,8 @@ fn tests_that_send_no_http_are_inconclusive() {
 #[test]
 fn help_shows_the_option_if_no_write_is_known() {
     let output = expect_status(&static_site("hint"), "run .", 0);
-    let hint = "--request 'curl -d BODY URL', or with `workload: {service: tests, command: CMD}`";
+    let hint =
+        "--request 'curl -d BODY URL', or with your tests: `squall init --test 'tests: CMD'`";
     assert_contains(&err(&output), &[hint]);
 }
 
