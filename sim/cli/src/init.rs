@@ -206,6 +206,8 @@ fn default_scenario(
         }
         Err(error) => return Err(context.reject(file)(error)),
     };
+    // An edit can add a fault that affects those services.
+    scenario.phases.iter_mut().for_each(|phase| phase.skip_healthchecks.clear());
     // A fixed start time would be wrong after a certificate is renewed.
     scenario.system.start_time = None;
     relocate::relocate(&mut scenario, file, target);

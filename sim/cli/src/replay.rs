@@ -133,7 +133,7 @@ pub(crate) fn select_experiments(run: &mut SelectedRun, testbed: Testbed) -> Tes
     let Some(expected) = run.expected.as_ref().filter(|it| it.other_release().is_some()) else {
         return testbed;
     };
-    let current = testbed.base().scenario.experiments();
+    let current = testbed.base().scenario.selectable_experiments();
     let names = &mut run.selection.experiments;
     let missing = Vec::from_iter(names.extract_if(.., |name| !current.contains(name)));
     if missing.is_empty() {

@@ -12,9 +12,11 @@ use squall_scenario::file::{HttpUrl, RequestPace, ResponseExtractor, ScenarioCli
 
 use crate::{Discovery, SelectedRequest};
 
-/// The time between two requests of the first client, and of each further one.
-const FIRST_PERIOD: Duration = Duration::from_millis(250);
+/// The time between two requests of a client.
 const PERIOD: Duration = Duration::from_secs(1);
+
+/// That of the first client, if it must hit a short window.
+pub(crate) const HIGH_PERIOD: Duration = Duration::from_millis(250);
 
 /// An experiment waits for its requests, so the timeout is lower than a browser's.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,6 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) fn all(
     plan: &ScenarioPlan,
     found: &Discovery,
+    has_high_rate: bool,
 ) -> Result<(Vec<ScenarioClient>, Vec<Invariant>), Diagnostics> {
     let invalid = |message: String| Diagnostics::from(plan.scenario.diagnostic(0, message));
     let set_host = |client: &mut ScenarioClient, host: Option<&str>| {
@@ -35,6 +38,9 @@ pub(crate) fn all(
     let mut clients = Vec::new();
     for (index, request) in found.requests.iter().enumerate() {
         let mut client = load(plan, request, index).map_err(invalid)?;
+        if index == 0 && has_high_rate {
+            client.pace = RequestPace::Open { period: HIGH_PERIOD };
+        }
         client.timeout = TIMEOUT.max(found.latency * 2);
         set_host(&mut client, request.host.as_deref())?;
         clients.push(client);
@@ -58,7 +64,7 @@ fn load(
     }
     let mut request = FlowRequest::new(Method::GET, HttpUrl::parse(&selected.url)?.into());
     request.expect.status.extend(selected.is_redirect.then_some(StatusRange(200, 399)));
-    let pace = RequestPace::Open { period: if index == 0 { FIRST_PERIOD } else { PERIOD } };
+    let pace = RequestPace::Open { period: PERIOD };
     let mut client = ScenarioClient::new(name.into(), request, pace);
     // The stub reports its own id and its database in each response.
     let reached = plan.outline.containers.iter().filter(|container| {

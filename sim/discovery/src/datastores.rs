@@ -14,6 +14,7 @@ use squall_scenario::file::{Fault, KubectlVerb, ProcessAction, ScenarioPhase, Sc
 use squall_scenario::{OutlineUnit, PlannedSystem};
 
 use crate::experiment::{ExperimentPlanner, SECOND, on_hosts};
+use crate::groups::{POWER_LOSS, REPLACE};
 use crate::services::is_target;
 use crate::software;
 use crate::targets::{Replica, Target};
@@ -37,7 +38,7 @@ impl ExperimentPlanner<'_> {
         let files = &self.found.datastores[&unit.name];
         let replace = |step| {
             self.interrupting(
-                &format!("replace {}", target.first().label),
+                &format!("{REPLACE} {}", target.first().label),
                 vec![step],
                 Duration::ZERO,
                 name,
@@ -94,7 +95,7 @@ impl ExperimentPlanner<'_> {
         let replicas = replicas.filter(|_| self.is_simulated && !shares_volume && has_files);
         let power_losses = replicas.map(|Replica { label, host }| {
             let steps = vec![on_hosts(Fault::PowerOff, &[host], Some(SECOND))];
-            self.interrupting(&format!("power loss of {label}"), steps, SECOND, name)
+            self.interrupting(&format!("{POWER_LOSS} {label}"), steps, SECOND, name)
         });
         power_losses.chain(replacement).collect()
     }
@@ -133,7 +134,7 @@ impl ExperimentPlanner<'_> {
         if !callers.is_empty() {
             steps.push(ScenarioStep { at, ..on_hosts(ProcessAction::Restart, &callers, None) });
         }
-        Some(self.interrupting(&format!("replace {}", service.name), steps, at, &callers))
+        Some(self.interrupting(&format!("{REPLACE} {}", service.name), steps, at, &callers))
     }
 }
 

@@ -10,7 +10,7 @@ use squall_scenario::file::{
 };
 use squall_scenario::units::{Comparison, QuantityKind};
 
-use crate::Discovery;
+use crate::{Discovery, clients};
 
 const TENTH: Duration = Duration::from_millis(100);
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -65,6 +65,12 @@ impl ExperimentPlanner<'_> {
         if self.has_requests() {
             phase.expect.extend(all.map(|quantity| PhaseExpectation { line: 0, quantity }));
         }
+        // A few requests would miss intermittent errors.
+        let high = RequestPace::Open { period: clients::HIGH_PERIOD };
+        let first = self.clients.first().filter(|_| !self.found.requests.is_empty());
+        if let Some(client) = first.filter(|it| it.pace != high) {
+            phase.load.push((client.name.value.clone(), LoadChange::Pace(high)));
+        }
         phase
     }
 
@@ -100,7 +106,7 @@ impl ExperimentPlanner<'_> {
     }
 
     /// Returns an experiment whose `steps` follow a burst of writes, so that they interrupt one. It
-    /// ends `duration` after their start, and after the startup of the services in `restarted`.
+    /// ends `duration` after their start, and after the [`Self::unobserved_startup`] of `restarted`.
     pub(crate) fn interrupting(
         &self,
         name: &str,
@@ -110,7 +116,7 @@ impl ExperimentPlanner<'_> {
     ) -> ScenarioPhase {
         let start = LEAD + round_up(self.found.latency * 2, TENTH);
         let steps = steps.into_iter().map(|it| ScenarioStep { at: start + it.at, ..it });
-        let length = start + duration + self.startup(restarted) + TAIL;
+        let length = start + duration + self.unobserved_startup(restarted) + TAIL;
         let mut phase = experiment(name, PhaseLength::For(length));
         phase.steps.extend(self.set_writers(start - BURST, |it| it.with(pause(BURST_PAUSE))));
         phase.steps.extend(steps);
@@ -141,6 +147,13 @@ impl ExperimentPlanner<'_> {
     /// Returns true if a check may depend on the values that the load writes.
     pub(crate) fn may_write(&self) -> bool {
         !self.found.workload.collections.is_empty() || self.plan.scenario.has_own_load()
+    }
+
+    /// Returns the longest startup time of those of these services that no request reaches. The runner waits for the
+    /// others anyway, until their requests succeed.
+    pub(crate) fn unobserved_startup(&self, services: &[String]) -> Duration {
+        let unreached = services.iter().filter(|name| !self.found.is_reached(name));
+        self.startup(&Vec::from_iter(unreached.cloned()))
     }
 
     /// Returns the longest startup time of these services.

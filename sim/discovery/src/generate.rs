@@ -91,7 +91,7 @@ fn with_default_experiments(
     found: &Discovery,
     goal: Goal,
 ) -> Result<Scenario, Diagnostics> {
-    let mut scenario = found.scenario(plan, goal.is_simulated)?;
+    let mut scenario = found.scenario(plan, goal)?;
     if !goal.is_simulated {
         check_reachable(&scenario, scenario.clients.len() - plan.scenario.clients.len())?;
     }

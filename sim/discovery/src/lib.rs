@@ -26,6 +26,7 @@
 //! | `experiment` | builds the phase of one experiment |
 //! | `targets` | the services that experiments target, and their callers |
 //! | `services` | kills, partitions and redeploys |
+//! | `groups` | the experiments that can run together |
 //! | `operations` | rollouts, pod deletions and drains on Kubernetes |
 //! | `upgrades` | upgrades and rollbacks, which replace all other experiments |
 //! | `outages` | dependencies that are down or hang for a long time |
@@ -41,6 +42,7 @@ mod entry;
 mod examples;
 mod experiment;
 mod generate;
+mod groups;
 mod negative_control;
 mod observe;
 mod operations;
@@ -112,8 +114,8 @@ pub struct Discovery {
     third_parties: BTreeMap<String, Vec<String>>,
     /// The highest latency of the selected requests.
     latency: Duration,
-    /// True if the programs load so much code that a start costs as much as several experiments.
-    pub has_expensive_start: bool,
+    /// See [`squall_record::RunRecord::start_cost`]. `None` if the system has not been simulated.
+    pub start_cost: Option<Duration>,
     /// True if writes are known, and the platform's permissions do not allow them.
     #[serde(skip)]
     withholds_writes: bool,

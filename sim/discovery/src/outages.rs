@@ -30,6 +30,10 @@ const HANGS_MAX: usize = 4;
 /// of MongoDB and HikariCP try to connect.
 const LATE_START: Duration = Duration::from_secs(35);
 
+/// The number of failed starts after which a caller gets its dependencies back. The second start sees what the first
+/// has left behind.
+const FAILED_STARTS: u32 = 2;
+
 /// The time between the requests of a client.
 const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -53,19 +57,22 @@ impl ExperimentPlanner<'_> {
             let callers = restarted_callers(&services);
             let duration = 2 * SECOND + self.startup(&callers) + LATE_START;
 
-            let down = if self.is_simulated {
+            let mut steps = if self.is_simulated {
                 self.make_unreachable(&services, &callers, duration)
             } else {
                 // A DNS fault needs further programs on the local machine.
-                self.take_down(&services, duration)
+                vec![self.take_down(&services, duration)]
             };
             // The kubelet restarts a container.
             let restart =
                 on_hosts(ProcessAction::Kill, &callers, self.is_compose().then_some(SECOND));
-            let steps = vec![down, ScenarioStep { at: SECOND, ..restart }];
+            steps.push(ScenarioStep { at: SECOND, ..restart });
 
             let name = format!("restart {} without {}", list(&callers), list(&services));
-            self.with_few_requests(&name, steps, duration)
+            ScenarioPhase {
+                heal_after_exits: (self.is_simulated && self.is_compose()).then_some(FAILED_STARTS),
+                ..self.outage(&name, &services, steps, duration)
+            }
         });
         experiments.collect()
     }
@@ -85,11 +92,8 @@ impl ExperimentPlanner<'_> {
         let experiments = targets.take(HANGS_MAX).map(|Target { services, .. }| {
             let verb = if services.len() == 1 { "hangs" } else { "hang" };
             let name = format!("{} {verb} for {} min", list(&services), HANG.as_secs() / 60);
-            self.with_few_requests(
-                &name,
-                vec![on_hosts(ProcessAction::Pause, &services, Some(HANG))],
-                HANG,
-            )
+            let pause = on_hosts(ProcessAction::Pause, &services, Some(HANG));
+            self.outage(&name, &services, vec![pause], HANG)
         });
         experiments.collect()
     }
@@ -109,13 +113,34 @@ impl ExperimentPlanner<'_> {
             }));
 
             let name = format!("{} down for {} min", list(&hosts), OUTAGE.as_secs() / 60);
-            self.with_few_requests(
-                &name,
-                vec![self.take_down(&hosts, OUTAGE)],
-                OUTAGE + self.startup(&services),
-            )
+            let length = OUTAGE + self.unobserved_startup(&services);
+            self.outage(&name, &services, vec![self.take_down(&hosts, OUTAGE)], length)
         });
         experiments.collect()
+    }
+
+    /// Returns an experiment in which `services` are unavailable. Their dependents keep their health checks, which
+    /// can leak or crash when a dependency fails.
+    fn outage(
+        &self,
+        name: &str,
+        services: &[String],
+        steps: Vec<ScenarioStep>,
+        length: Duration,
+    ) -> ScenarioPhase {
+        let mut phase = self.with_few_requests(name, steps, length);
+        if let PlannedSystem::Compose(system) = &self.plan.cluster
+            && self.is_simulated
+        {
+            let affected = self.with_dependents(services);
+            let has_check = |name: &String| {
+                system.services.iter().any(|it| it.name == *name && it.healthcheck.is_some())
+            };
+            let names = self.units().into_iter().map(|it| it.name.clone());
+            let skipped = names.filter(|name| has_check(name) && !affected.contains(name));
+            phase.skip_healthchecks.extend(skipped.map(Into::into));
+        }
+        phase
     }
 
     /// On Compose the names of `services` stop resolving, as those of a stopped container do. Stopping them
@@ -125,19 +150,20 @@ impl ExperimentPlanner<'_> {
         services: &[String],
         callers: &[String],
         duration: Duration,
-    ) -> ScenarioStep {
+    ) -> Vec<ScenarioStep> {
         let PlannedSystem::Compose(system) = &self.plan.cluster else {
-            return partition(services, callers, duration);
+            return vec![partition(services, callers, duration)];
         };
         let containers = system.containers.iter().filter(|it| services.contains(&it.service.name));
         let names = BTreeSet::from_iter(containers.flat_map(|it| it.names.iter().cloned()));
 
-        let rule = DnsRule {
-            patterns: Vec::from_iter(names),
-            effect: DnsEffect::Error,
-            hit: Default::default(),
-        };
-        on_hosts(HostFault::Dns(vec![rule]), callers, Some(duration))
+        // Each caller has its own fault, which ends early if that caller keeps exiting.
+        let steps = callers.chunks(1).map(|caller| {
+            let patterns = Vec::from_iter(names.iter().cloned());
+            let rule = DnsRule { patterns, effect: DnsEffect::Error, hit: Default::default() };
+            on_hosts(HostFault::Dns(vec![rule]), caller, Some(duration))
+        });
+        steps.collect()
     }
 
     /// On Kubernetes this is a partition from the callers, because the kubelet restarts a killed container.

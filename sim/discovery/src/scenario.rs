@@ -11,11 +11,11 @@ use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::experiment::{ExperimentPlanner, SECOND, round_up};
 use crate::replicas::Replicas;
-use crate::{Discovery, clients, description, own_load};
+use crate::{Discovery, Goal, clients, description, own_load};
 
-/// The shortest warm-up in the simulation, and on a real platform.
-const WARM_UP_MIN: Duration = Duration::from_secs(2);
-const REAL_WARM_UP_MIN: Duration = Duration::from_secs(10);
+/// The time in addition to a measured startup, in the simulation and on a real platform.
+const MARGIN: Duration = Duration::from_secs(2);
+const REAL_MARGIN: Duration = Duration::from_secs(10);
 
 impl Discovery {
     /// Returns the scenario for the system of `plan`. On a real platform, it sends writes only if the
@@ -27,7 +27,7 @@ impl Discovery {
     pub(crate) fn scenario(
         &self,
         plan: &ScenarioPlan,
-        is_simulated: bool,
+        Goal { is_simulated, explores }: Goal,
     ) -> Result<Scenario, Diagnostics> {
         let allows_writes = is_simulated || plan.permissions.allows_writes;
         let mut found = if allows_writes { self.clone() } else { self.without_writes() };
@@ -35,7 +35,9 @@ impl Discovery {
         found.replicas.retain(|it| is_simulated || !it.has_leader);
         let found = &found;
         let written = &*plan.scenario;
-        let (mut clients, mut invariants) = clients::all(plan, found)?;
+        // Generated faults and the steps of a deployment can be short.
+        let has_high_rate = explores || written.system.version.is_some();
+        let (mut clients, mut invariants) = clients::all(plan, found, has_high_rate)?;
         let is_taken = |own: &&ScenarioClient| clients.iter().any(|it| it.name.value == *own.name);
         if let Some(ScenarioClient { name, .. }) = written.clients.iter().find(is_taken) {
             let message = format!("a client of the examples is also named `{}`", name.value);
@@ -51,7 +53,9 @@ impl Discovery {
         let mut phases = own_load::preparation(written, warm_up);
         let clusters = self.clusters();
         let planner = ExperimentPlanner { plan, found, clients: &clients, clusters, is_simulated };
-        phases.extend(planner.experiments());
+        let experiments = planner.experiments();
+        let experiment_groups = planner.groups(&experiments);
+        phases.extend(experiments);
         phases.extend(written.phases.iter().filter(|it| it.is_experiment).cloned());
 
         let mut system = plan.scenario.system.clone();
@@ -64,6 +68,7 @@ impl Discovery {
             description: Some(description::describe(found, written)),
             system,
             default_experiments: None,
+            experiment_groups,
             allow_ineffective_faults: true,
             clients,
             phases,
@@ -92,10 +97,29 @@ impl Discovery {
     }
 
     /// Returns the time after which the requests work, from when all containers are ready.
-    pub fn warm_up(&self, is_simulated: bool) -> Duration {
+    fn warm_up(&self, is_simulated: bool) -> Duration {
+        if is_simulated {
+            // The simulation has already waited until the programs were loaded.
+            round_up(self.warm_up * 3 / 2, SECOND).max(SECOND) + MARGIN
+        } else {
+            self.longest_startup() + REAL_MARGIN
+        }
+    }
+
+    /// Returns the time after which no service needs a datastore for its startup any more.
+    pub fn negative_control_delay(&self) -> Duration {
+        self.longest_startup() + MARGIN
+    }
+
+    fn longest_startup(&self) -> Duration {
         // Other seeds and platforms may be slower.
         let measured = self.startups.values().fold(self.warm_up * 3 / 2, |max, it| max.max(*it));
-        round_up(measured, SECOND) + if is_simulated { WARM_UP_MIN } else { REAL_WARM_UP_MIN }
+        round_up(measured, SECOND)
+    }
+
+    /// Returns true if one of the selected requests reaches a service.
+    pub(crate) fn is_reached(&self, service: &String) -> bool {
+        self.requests.iter().any(|it| it.services.contains(service))
     }
 
     /// Returns true if discovery found clients that write.

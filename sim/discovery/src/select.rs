@@ -17,10 +17,6 @@ use crate::run::describe_failures;
 use crate::services::NAMED_MAX;
 use crate::{Discovery, SelectedRequest};
 
-/// A start is expensive from this sum of the startup times, which the simulation derives from the amount of
-/// code that each program loads.
-const EXPENSIVE_START_MS: u64 = 2_000;
-
 /// A request with a higher latency is selected only if no faster one works.
 const SLOW: Duration = Duration::from_secs(1);
 
@@ -75,10 +71,9 @@ pub(crate) fn select(
     let (unresponsive, of_read) = unresponsive(entries, &results.paths, evidence).unzip();
     results.workload.unchecked.extend(unresponsive);
     let of_write = results.write_failure.iter().map(|request| evidence.of_request(request));
-    let startup_ms: u64 = evidence.record.summary.startups.values().map(|it| it.assumed_ms).sum();
 
     Discovery {
-        has_expensive_start: startup_ms >= EXPENSIVE_START_MS,
+        start_cost: Some(record.start_cost),
         requests: requests.collect(),
         calls,
         datastores,

@@ -14,6 +14,7 @@ use squall_scenario::file::{
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 use crate::experiment::{ExperimentPlanner, experiment, located, on_hosts, step};
+use crate::groups::KILL;
 use crate::software;
 use crate::targets::{Replica, Target};
 
@@ -35,7 +36,7 @@ impl ExperimentPlanner<'_> {
         let kills = replicas.map(|Replica { label, host }| {
             let steps = vec![on_hosts(ProcessAction::Kill, &[host], downtime)];
             self.interrupting(
-                &format!("kill {label}"),
+                &format!("{KILL} {label}"),
                 steps,
                 downtime.unwrap_or_default(),
                 &target.services,

@@ -49,7 +49,7 @@ impl<'a> ExperimentPlanner<'a> {
         let mut all = Vec::from_iter(units.filter(|unit| is_target(self.plan, unit)));
         all.retain(|unit| !self.found.completed_jobs.contains(&unit.name));
         all.sort_by_key(|unit| {
-            let is_reached = self.found.requests.iter().any(|it| it.services.contains(&unit.name));
+            let is_reached = self.found.is_reached(&unit.name);
             (!is_reached, !self.found.calls.iter().any(|(_, callee)| *callee == unit.name))
         });
         all
@@ -115,11 +115,17 @@ impl<'a> ExperimentPlanner<'a> {
 
     /// Returns true if `caller` calls `callee`, directly or through other services.
     fn reaches(&self, caller: &Target<'_>, callee: &Target<'_>) -> bool {
-        let mut reaching = callee.services.clone();
+        let reaching = self.with_dependents(&callee.services);
+        caller.services.iter().any(|it| reaching.contains(it))
+    }
+
+    /// Returns `services`, and those that call one of them directly or through others.
+    pub(crate) fn with_dependents(&self, services: &[String]) -> Vec<String> {
+        let mut reaching = services.to_vec();
         loop {
             let further = self.callers(&reaching);
             if further.is_empty() {
-                return caller.services.iter().any(|it| reaching.contains(it));
+                return reaching;
             }
             reaching.extend(further);
         }

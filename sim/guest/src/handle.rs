@@ -57,6 +57,8 @@ pub type StartupCallback = Arc<dyn Fn(StartupEvent) + Send + Sync>;
 pub enum StartupEvent {
     /// A process of the container begins to load code for this duration.
     Loading(Duration),
+    /// The processes that have not accepted a connection yet have made this many further intercepted syscalls.
+    Syscalls(u32),
     /// The time charged so far and, once the guest listens on a TCP port, the time since its start.
     Total { assumed: Duration, listening: Option<Duration> },
 }

@@ -116,6 +116,9 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     if let Some(wait) = sandbox.startup_wait(thread, row.has(Property::EndsStartup)) {
         return SyscallResult::Block(wait);
     }
+    if !row.has(Property::Polls) {
+        sandbox.count_startup_syscall(thread);
+    }
     if row.has_rule(Mode::UdpError, call)
         && let Some((id, file)) = write_errors::udp_socket_with_error(sandbox, thread, call)
         && let Some(errno) = sandbox.sockets.get(id).and_then(|socket| socket.take_error(&file))

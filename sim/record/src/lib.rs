@@ -173,6 +173,12 @@ pub struct RunRecord {
     /// From the end of healing to the end of the quiet period, if the run had one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quiet_period_us: Option<Range<u64>>,
+    /// The quiet seconds of that period, if successful probes have shortened them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quiet_seconds_us: Option<u64>,
+    /// An estimate of the CPU time that the simulation has spent on starting programs. It does not depend on the machine.
+    #[serde(skip)]
+    pub start_cost: std::time::Duration,
     /// The end of the run, before the system is torn down. `None` if the system did not start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_us: Option<u64>,

@@ -60,6 +60,8 @@ impl EditText for RunRecord {
             contacts: _,
             unknown_names,
             quiet_period_us: _,
+            quiet_seconds_us: _,
+            start_cost: _,
             ended_us: _,
             rejected_syscalls,
             overload,

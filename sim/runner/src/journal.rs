@@ -5,6 +5,7 @@
 
 mod activities;
 mod messages;
+mod probes;
 mod retention;
 mod stacks;
 
@@ -59,6 +60,9 @@ pub struct JournalContents {
     pub notes: Vec<String>,
     /// See [`squall_record::Summary::startups`].
     pub startups: BTreeMap<String, Startup>,
+    /// See [`squall_record::RunRecord::start_cost`].
+    pub start_cost: Duration,
+    probes: probes::Probes,
     /// See [`squall_record::Summary::unsupported`].
     pub unsupported: Vec<String>,
     /// The rejected syscalls of each container, in order of first use.
@@ -113,6 +117,10 @@ impl Journal {
         if startup.listening_ms.unwrap_or(u64::MAX) <= fastest.listening_ms.unwrap_or(u64::MAX) {
             *fastest = startup;
         }
+    }
+
+    pub fn add_start_cost(&self, cost: Duration) {
+        self.0.lock().start_cost += cost;
     }
 
     /// Records the new state of a pod or of a service's endpoints, effective at time `at`.

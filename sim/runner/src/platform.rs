@@ -380,6 +380,10 @@ pub trait SystemUnderTest: Send + Sync + 'static {
         None
     }
 
+    /// Postpones the health checks of these services while they succeed, until the next call. Only the simulation
+    /// does so, and only for Compose.
+    fn skip_healthchecks(&self, _services: Vec<String>) {}
+
     /// Notifies the control plane that a target's hosts have lost power. A later
     /// [`ProcessAction::Start`] indicates that power is restored.
     fn on_power_lost(&self, _target: &str) {}

@@ -155,6 +155,7 @@ pub struct RunnerOutcome {
     /// The workload names of the CronJobs.
     recurring: Vec<Name>,
     quiet_period_us: Option<Range<u64>>,
+    quiet_seconds_us: Option<u64>,
     /// When the run ended, or `None` if the system did not start.
     end: Option<Duration>,
 }
@@ -252,6 +253,7 @@ impl Runner {
         );
         (outcome.phases, outcome.run_checks) = (phases, end.run_errors);
         (outcome.experiments, outcome.quiet_period_us) = (end.experiments, end.quiet_period_us);
+        outcome.quiet_seconds_us = end.quiet_seconds_us;
 
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
@@ -457,6 +459,7 @@ impl RunnerOutcome {
             coverage: FaultCoverage::default(),
             recurring: Vec::new(),
             quiet_period_us: None,
+            quiet_seconds_us: None,
             end: None,
         }
     }
@@ -488,6 +491,8 @@ impl RunnerOutcome {
             changes: contents.changes,
             contacts: self.contacts,
             quiet_period_us: self.quiet_period_us,
+            quiet_seconds_us: self.quiet_seconds_us,
+            start_cost: contents.start_cost,
             ended_us: self.end.map(micros),
             rejected_syscalls: contents.rejected_calls,
             activities: contents.activities,

@@ -88,6 +88,7 @@ pub use allow_failure::KnownFailure;
 pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
 pub use default_experiments::DefaultExperiments;
 pub use expect::{ExpectedQuantity, LatencyPercentile, PhaseExpectation, RequestRun, ServingLayer};
+pub use experiment::ExperimentGroup;
 pub use explore::ExploreBudget;
 pub use finding::{FailureSize, SavedFinding};
 pub use generate::{GeneratedVariable, RequestVariables, VariableValues};
@@ -162,6 +163,8 @@ pub struct Scenario {
     /// It may be empty only with `default_experiments`.
     pub phases: Vec<ScenarioPhase>,
     pub default_experiments: Option<DefaultExperiments>,
+    /// A file cannot set this. [`Self::groups`] returns those that still apply.
+    pub experiment_groups: Vec<ExperimentGroup>,
     /// Invariants that are checked over the whole run.
     pub invariants: Vec<Invariant>,
     pub properties: Vec<ScenarioProperty>,
@@ -281,6 +284,7 @@ impl Scenario {
             roles: Vec::new(),
             phases: Vec::new(),
             default_experiments: None,
+            experiment_groups: Vec::new(),
             invariants: Vec::new(),
             properties: Vec::new(),
             default_properties: DefaultProperties::default(),

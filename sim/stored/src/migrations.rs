@@ -38,15 +38,18 @@ pub(crate) const MIGRATIONS: [Migration; FORMAT as usize - 1] = [
         finding: finding_2,
         earlier_scenario: |root| rename_programs(root, "installed", "real"),
     },
-    // Format 4 only adds optional keys to scenarios.
-    Migration {
-        record: |_| (),
-        sweep_line: |_| (),
-        case: |_| (),
-        finding: |_, _| (),
-        earlier_scenario: |_| (),
-    },
+    OPTIONAL_KEYS,
+    OPTIONAL_KEYS,
 ];
+
+/// The migration to a format that only adds optional keys.
+const OPTIONAL_KEYS: Migration = Migration {
+    record: |_| (),
+    sweep_line: |_| (),
+    case: |_| (),
+    finding: |_, _| (),
+    earlier_scenario: |_| (),
+};
 
 fn record_1(record: &mut Value) {
     each(record, "/summary/experiments").for_each(experiment_1);

@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `schedule` | divides the experiments into series |
 //! | `search` | decides which runs to execute |
 //! | `runs` | executes them in a pool |
 //! | `real` | executes one on Docker or Kubernetes |
@@ -10,6 +11,7 @@
 mod findings;
 mod real;
 mod runs;
+mod schedule;
 mod search;
 
 use std::path::Path;
@@ -20,7 +22,8 @@ use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
 
 use crate::{Executor, Stop, SweepScenario};
 use runs::PooledRuns;
-use search::Search;
+pub use schedule::Schedule;
+use search::{Job, Run, Search};
 
 #[derive(Clone, Copy)]
 pub struct ExperimentSettings<'a> {
@@ -89,13 +92,12 @@ pub fn run(
     on_result: &mut dyn FnMut(&Experiment, bool),
 ) -> ExperimentResults {
     let scenario = &source.testbed.base().scenario;
-    let names = selected_names(source);
-    let series = plan_series(source, &names, settings.platform.is_none());
+    let schedule = Schedule::new(source, settings.platform.is_none());
 
-    let mut runs = PooledRuns::new(executor, source, settings, on_result);
+    let mut runs = PooledRuns::new(executor, source, &schedule, settings, on_result);
     let mut search = Search::default();
     let mut saved = findings::untried(source);
-    let stop = (search.run(&mut runs, (&names, series), settings.seed, settings.keeps_going))
+    let stop = (search.run(&mut runs, &schedule, settings.seed, settings.keeps_going))
         .and_then(|()| findings::try_saved(&mut runs, &mut search, &mut saved))
         .err();
     let (mut experiments, errors, platform_error) = runs.finish();
@@ -126,9 +128,8 @@ pub fn run(
         let has_passed = summary.verdict == Verdict::Passed;
         (has_passed, has_passed && summary.experiments.len() < planned)
     });
-    let mut not_run = names;
-    experiments.retain(|it| not_run.contains(&it.name));
-    not_run.retain(|name| experiments.iter().all(|it| it.name != *name));
+    experiments.retain(|it| schedule.names.contains(&it.name));
+    let not_run = schedule.remaining(experiments.iter());
 
     let is_complete = stop.is_none() && errors.is_empty() && not_run.is_empty();
     let verdict = match series.first().map(|record| record.summary.verdict) {
@@ -157,27 +158,18 @@ pub fn run(
         add_new(&mut set.verdict_notes, summary.verdict_notes());
         add_new(&mut set.nondeterminism, summary.nondeterminism.clone());
     }
+    let notes = search.failed_groups.iter().flat_map(|it| group_notes(it, source, settings));
+    set.verdict_notes.extend(notes);
     set.scope.verified.take_if(|_| verdict != Verdict::Passed);
     ExperimentResults { set, findings, series, errors, stop, platform_error }
 }
 
-/// Returns the names of the experiments that `source` selects, by default all.
-pub fn selected_names(source: &SweepScenario) -> Vec<String> {
-    let selected = &source.selection.experiments;
-    let mut names = source.testbed.base().scenario.experiments();
-    names.retain(|name| selected.is_empty() || selected.contains(name));
-    names
-}
-
-/// Divides the experiments in `names` into series.
-fn plan_series(source: &SweepScenario, names: &[String], is_parallel: bool) -> Vec<Vec<String>> {
-    let scenario = &source.testbed.base().scenario;
-    let phases = scenario.phases.iter().filter(|it| it.is_experiment && names.contains(&it.name));
-    let (alone, shared): (Vec<_>, Vec<_>) = phases.partition(|phase| phase.has_lasting_effect());
-    let [alone, shared] =
-        [alone, shared].map(|all| Vec::from_iter(all.iter().map(|it| it.name.value.clone())));
-    let width = if is_parallel && !source.testbed.has_expensive_start() { 2 } else { 1 };
-    search::divide(&shared, &alone, width)
+/// Describes the failure of a group whose members pass, which is not a finding.
+fn group_notes(run: &Run, source: &SweepScenario, settings: ExperimentSettings<'_>) -> [String; 2] {
+    let ran = run.record.summary.experiment_names();
+    let name = ran.last().cloned().unwrap_or_default();
+    let replay = Job::Series(ran, settings.seed).replay(source, settings).command("run");
+    [format!("`{name}` fails, but each of its faults passes alone"), format!("  {replay}")]
 }
 
 fn add_new(all: &mut Vec<String>, mut more: Vec<String>) {

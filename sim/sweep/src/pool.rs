@@ -167,8 +167,13 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
     }
 
     /// Returns the next event of `job`. Meanwhile, executes the jobs in `later` on the remaining cores, and
-    /// cancels all others.
-    pub fn next_event(&mut self, job: &J, later: &[J]) -> Result<JobEvent<T>, Stop>
+    /// cancels all others. `status` gets their progress that has not been requested yet, and returns [`Self::status`].
+    pub fn next_event(
+        &mut self,
+        job: &J,
+        later: &[J],
+        status: impl Fn(&[(J, Progress)]) -> (u8, String),
+    ) -> Result<JobEvent<T>, Stop>
     where
         J: PartialEq,
     {
@@ -179,6 +184,7 @@ impl<'a, J: Clone, T> Pool<'a, J, T> {
                 return Ok(JobEvent::Ended(self.early_results.remove(index).outcome));
             }
 
+            self.status = Some(status(&self.early_progress));
             let mut wanted = Vec::from_iter([job].into_iter().chain(later).cloned());
             wanted.retain(|it| self.early_results.iter().all(|end| end.job != *it));
             let end = self.advance(&wanted)?;

@@ -4,6 +4,8 @@ pub(crate) mod baseline;
 mod discovery;
 mod trials;
 
+use std::time::Duration;
+
 use squall_discovery::{Discovery, GeneratedScenario, Goal, Probes, generate};
 use squall_scenario::Scenario;
 
@@ -13,8 +15,8 @@ use crate::request::{NoWorkingRequest, OpenError, Request, Target};
 /// The scenario that a project runs.
 pub(crate) struct Probed {
     pub(crate) scenario: Scenario,
-    /// See [`Discovery::has_expensive_start`].
-    pub(crate) has_expensive_start: bool,
+    /// See [`Discovery::start_cost`].
+    pub(crate) start_cost: Option<Duration>,
 }
 
 /// Runs discovery if the scenario needs it, and the trials of an upgrade.
@@ -49,8 +51,8 @@ pub(crate) fn run(project: &Project) -> Result<Probed, OpenError> {
     }
     let GeneratedScenario { scenario, note } = generate(plan, &probes, goal)?;
     note.iter().for_each(|note| project.frontend().print(&format!("note: {note}")));
-    let has_expensive_start = probes.discovery.is_some_and(|it| it.has_expensive_start);
-    Ok(Probed { scenario, has_expensive_start })
+    let start_cost = probes.discovery.and_then(|it| it.start_cost);
+    Ok(Probed { scenario, start_cost })
 }
 
 /// Reads a project of a real platform for the simulation, if its scenario needs probes and it can be simulated.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use squall_finding::FindingFile;
 use squall_host::Diagnostics;
@@ -23,7 +24,7 @@ pub struct Testbed {
     project: Project,
     /// The scenario that runs, before planning has added what depends on the files.
     scenario: Arc<Scenario>,
-    has_expensive_start: bool,
+    start_cost: Option<Duration>,
 }
 
 impl Testbed {
@@ -34,7 +35,7 @@ impl Testbed {
             project.check_sandbox()?;
         }
 
-        let Probed { scenario: mut generated, has_expensive_start } = probes::run(&project)?;
+        let Probed { scenario: mut generated, start_cost } = probes::run(&project)?;
         let mut scenario = project.written.clone();
         if generated != *project.base().scenario {
             project = project.with_scenario(generated.clone())?;
@@ -45,7 +46,7 @@ impl Testbed {
         if is_local {
             project.findings = findings::bounded(&project).into();
         }
-        Ok(Self { project, scenario, has_expensive_start })
+        Ok(Self { project, scenario, start_cost })
     }
 
     /// Returns a request for this testbed's scenario as it has been generated, to run it on another platform or
@@ -171,9 +172,9 @@ impl Testbed {
         self.project.written()
     }
 
-    /// Returns true if discovery has found the system expensive to start.
-    pub fn has_expensive_start(&self) -> bool {
-        self.has_expensive_start
+    /// Returns the estimated CPU time of a start of the system, if discovery has simulated one.
+    pub fn start_cost(&self) -> Option<Duration> {
+        self.start_cost
     }
 
     /// See [`Frontend::print`](crate::Frontend::print).

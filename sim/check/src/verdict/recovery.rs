@@ -103,7 +103,7 @@ struct QuietPeriod<'a> {
 impl<'a> QuietPeriod<'a> {
     fn new(run: &'a Run<'a>, recovery: Recovery, period_us: Range<u64>) -> Self {
         let Range { start: healed_us, end: end_us } = period_us;
-        let quiet_us = micros(recovery.quiet());
+        let quiet_us = run.record.quiet_seconds_us.unwrap_or(micros(recovery.quiet()));
         let mut events = run.record.events.iter();
         let last_step = events.rfind(|it| it.event.is_fault_or_heal() && it.at_us <= end_us);
         let earliest_us =

@@ -58,10 +58,13 @@ impl Rules {
     /// Limits the quiet seconds to [`Recovery::SHORT_QUIET`].
     #[must_use]
     pub fn with_short_quiet(self) -> Self {
-        let shorten = |it: Recovery| Recovery {
-            quiet: Some(Time(it.quiet().min(Recovery::SHORT_QUIET))),
-            ..it
-        };
+        self.with_quiet_max(Recovery::SHORT_QUIET)
+    }
+
+    /// Limits the quiet seconds to `time`.
+    #[must_use]
+    pub fn with_quiet_max(self, time: Duration) -> Self {
+        let shorten = |it: Recovery| Recovery { quiet: Some(Time(it.quiet().min(time))), ..it };
         Self { recovery: self.recovery.map(shorten), ..self }
     }
 }

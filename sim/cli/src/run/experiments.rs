@@ -6,7 +6,7 @@ use std::time::Instant;
 use squall_record::{PlatformKind, RunRecord, Verdict};
 use squall_report::text::{self, Verbosity};
 use squall_report::{json, page};
-use squall_sweep::experiments::{self, ExperimentResults, ExperimentSettings};
+use squall_sweep::experiments::{self, ExperimentResults, ExperimentSettings, Schedule};
 use squall_sweep::{Stop, SweepScenario};
 use squall_testbed::Testbed;
 use squall_testbed::fingerprint::Fingerprint;
@@ -31,7 +31,7 @@ pub(super) fn run(
     let logs = args.logs.as_ref().map(|names| LogFilter::new(names, plan));
     let logs = logs.transpose().map_err(reject_input)?;
     let source = SweepScenario::new(&args.run.file.path, &args.run.selection, testbed.clone());
-    let names = experiments::selected_names(&source);
+    let names = Schedule::new(&source, args.on == PlatformKind::Simulation).names;
     let mut real = None;
     if args.on != PlatformKind::Simulation {
         real = Some(platform::select(plan, args.on, args.context.as_deref())?);

@@ -53,6 +53,7 @@ mod saved_findings;
 mod secrets;
 mod setup;
 mod shell;
+mod shortcuts;
 mod shrink;
 mod signatures;
 mod start_time;

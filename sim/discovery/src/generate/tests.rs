@@ -15,6 +15,15 @@ const COMPOSE: &str = "services:
   tests: {image: example/api, command: [sleep, infinity]}
 volumes: {data: {}}";
 
+/// `api` and `worker` are independent, and so are `db` and `cache`.
+const CHECKED: &str =
+    "x-check: &check {image: example/api, restart: always, healthcheck: {test: 'true'}}
+services:
+  api: {<<: *check, ports: ['8080:80'], depends_on: [cache]}
+  worker: {<<: *check, command: work, depends_on: [cache]}
+  db: {<<: *check, image: postgres}
+  cache: {<<: *check, image: redis}";
+
 const MANIFESTS: &str = "apiVersion: apps/v1
 kind: Deployment
 metadata: {name: api}
@@ -57,6 +66,7 @@ fn plan_with(text: &str, change: impl FnOnce(Scenario) -> Scenario) -> ScenarioP
         ("compose.yaml", COMPOSE),
         ("old/compose.yaml", &old),
         ("shared.yaml", &shared),
+        ("checked.yaml", CHECKED),
         ("app.yaml", MANIFESTS),
     ] {
         std::fs::write(path.join(file), text).unwrap();
@@ -112,6 +122,35 @@ fn known_writes_get_the_experiments_of_their_datastore_first() {
         ]
     );
     assert_eq!((scenario.negative_control, scenario.default_experiments), (None, None));
+}
+
+#[test]
+fn independent_services_are_killed_together_and_can_be_selected_alone() {
+    let head = HEAD.replace("compose.yaml", "checked.yaml");
+    let scenario = generated(&plan(&head), &probes(WRITES), SIMULATION);
+    let names = Vec::from_iter(scenario.groups().into_iter().map(|it| it.name));
+    assert_eq!(names, ["kill db, cache", "kill api, worker"]);
+
+    for (name, step) in [("kill db, cache", "kill: [db, cache]"), ("kill db", "kill: db")] {
+        let mut selected = scenario.clone();
+        selected.select_experiments(&[name.to_owned()]);
+        assert_eq!(selected.experiments(), [name]);
+        assert!(write(&selected, "").contains(step), "{}", write(&selected, ""));
+    }
+
+    assert_eq!(generated(&plan(&head), &probes(WRITES), REAL).groups(), []);
+    let with_command = plan(&format!("{head}workload: {{service: api, command: pytest}}"));
+    assert_eq!(generated(&with_command, &probes(COMMAND), SIMULATION).groups(), []);
+}
+
+#[test]
+fn outage_skips_only_the_health_checks_of_services_that_it_cannot_affect() {
+    let plan = plan(&HEAD.replace("compose.yaml", "checked.yaml"));
+    let scenario = generated(&plan, &probes(WRITES), SIMULATION);
+    let skipped = |name| squall_scenario::file::texts(&phase(&scenario, name).skip_healthchecks);
+    assert_eq!(skipped("db hangs for 2 min"), ["cache", "worker"]);
+    assert_eq!(skipped("cache hangs for 2 min"), ["db"]);
+    assert!(skipped("kill db").is_empty());
 }
 
 #[test]

@@ -199,6 +199,9 @@ fn services(search: &mut ShrinkSearch<'_>) {
         let exclude = |scenario: &mut Scenario| {
             scenario.system.exclude.push(service.name.clone().into());
             scenario.system.scale.remove(&service.name);
+            for phase in &mut scenario.phases {
+                phase.skip_healthchecks.retain(|name| name.value != service.name);
+            }
             for expectation in scenario.phases.iter_mut().flat_map(|it| &mut it.expect) {
                 if let ExpectedQuantity::ZeroDowntime(names) = &mut expectation.quantity
                     && names.len() > 1

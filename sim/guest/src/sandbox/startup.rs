@@ -48,6 +48,8 @@ const WAIT_MIN_NS: u64 = 5_000_000;
 /// The assumed range of the time that runc needs to start a command. It is several times longer on
 /// a busy machine.
 const RUNTIME_SETUP_NS: (u64, u64) = (20_000_000, 120_000_000);
+/// The number of syscalls in one report.
+const SYSCALLS_PER_REPORT: u32 = 100;
 /// Maximum number of files that are charged per process.
 const FILES_MAX: usize = 50_000;
 
@@ -70,6 +72,8 @@ pub(crate) struct SandboxStartup {
     /// The work of the container's own processes until one of them listens, and its total time.
     work: [u64; COSTS_NS.len()],
     charged_ns: u64,
+    /// The syscalls that have not been reported yet.
+    syscalls: u32,
     processes: Vec<ProcessStartup>,
     /// The time that each thread has been charged and has not yet waited for.
     debts_ns: BTreeMap<ThreadId, u64>,
@@ -183,6 +187,16 @@ impl Sandbox {
                 self.charge_native(thread, name, size_kb);
             }
             _ => {}
+        }
+    }
+
+    /// Counts a syscall of a process that is still starting. This includes `initdb` and migrations.
+    pub(crate) fn count_startup_syscall(&mut self, thread: ThreadId) {
+        let startup = &mut self.startup;
+        let process = &startup.processes[self.scheduler[thread].process];
+        startup.syscalls += u32::from(process.is_main && !process.has_accepted);
+        if startup.syscalls == SYSCALLS_PER_REPORT {
+            startup.options.report(StartupEvent::Syscalls(std::mem::take(&mut startup.syscalls)));
         }
     }
 

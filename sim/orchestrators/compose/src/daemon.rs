@@ -56,6 +56,8 @@ struct ComposeSupervisor {
     state: Mutex<ComposeState>,
     /// Incremented whenever a container's state changes.
     changed: watch::Sender<u64>,
+    /// See [`Compose::skip_healthchecks`].
+    unchecked: watch::Sender<Vec<String>>,
     /// Held during [`Compose::apply`].
     deployment: tokio::sync::Mutex<()>,
 }
@@ -169,6 +171,7 @@ impl Compose {
                     ids,
                 }),
                 changed,
+                unchecked: watch::Sender::default(),
                 deployment: tokio::sync::Mutex::default(),
             }),
         }

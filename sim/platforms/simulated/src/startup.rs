@@ -19,6 +19,9 @@ const LOADING_GAP: Duration = Duration::from_millis(100);
 /// Limit on the wait for a program that keeps loading code, such as a shell loop.
 const LOADING_MAX: Duration = Duration::from_secs(30);
 
+/// The typical CPU time of an intercepted syscall, including the computation before it.
+const SYSCALL_COST: Duration = Duration::from_micros(30);
+
 /// Maximum number of services in the note.
 const NOTED_MAX: usize = 2;
 
@@ -57,7 +60,9 @@ impl StartupTimes {
             StartupEvent::Loading(time) => {
                 let mut until = loading_until.lock();
                 *until = until.max(Instant::now().checked_add(time));
+                journal.add_start_cost(time);
             }
+            StartupEvent::Syscalls(count) => journal.add_start_cost(SYSCALL_COST * count),
             StartupEvent::Total { assumed, listening } => {
                 let millis = |time: Duration| time.as_millis() as u64;
                 let assumed_ms = millis(assumed);

@@ -65,6 +65,10 @@ impl SystemUnderTest for ComposeSystem {
             .map(|status| status.service)
     }
 
+    fn skip_healthchecks(&self, services: Vec<String>) {
+        self.compose.skip_healthchecks(services);
+    }
+
     fn container_with_id(&self, id: &str) -> Option<String> {
         self.compose.container_with_id(id)
     }

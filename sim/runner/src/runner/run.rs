@@ -5,6 +5,7 @@
 
 mod branch;
 mod ending;
+mod exit_limit;
 mod experiment;
 mod failpoints;
 mod final_reads;
@@ -39,6 +40,7 @@ use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
 use super::requests::{ActionWaiter, QueuedAction};
 use ending::Ending;
+use exit_limit::ExitLimit;
 use rollout::RolloutWait;
 
 /// How long a step such as `stop` may continue after healing, or after its request.
@@ -61,6 +63,8 @@ pub(super) struct ScenarioEnd {
     pub(super) experiments: Vec<Experiment>,
     /// See [`squall_record::RunRecord::quiet_period_us`].
     pub(super) quiet_period_us: Option<Range<u64>>,
+    /// See [`squall_record::RunRecord::quiet_seconds_us`].
+    pub(super) quiet_seconds_us: Option<u64>,
 }
 
 struct StepInProgress {
@@ -104,6 +108,9 @@ pub(super) struct ScenarioRun<'a> {
     /// When the faults were healed, during an ending. It remains set if an experiment ends the run.
     healed_us: Option<u64>,
     quiet_period_us: Option<Range<u64>>,
+    quiet_seconds_us: Option<u64>,
+    /// Set during an experiment with `heal_after_exits`.
+    exit_limit: Option<ExitLimit>,
     run_errors: Vec<Invariant>,
 }
 
@@ -141,6 +148,8 @@ impl<'a> ScenarioRun<'a> {
             experiments: Vec::new(),
             healed_us: None,
             quiet_period_us: None,
+            quiet_seconds_us: None,
+            exit_limit: None,
             run_errors: Vec::new(),
         }
     }
@@ -186,8 +195,8 @@ impl<'a> ScenarioRun<'a> {
         self.end_scenario(timeline).await;
         self.run_errors.extend(workload_results.await);
         self.end(Ending::Run, &self.runner.rules()).await;
-        let Self { run_errors, experiments, quiet_period_us, .. } = self;
-        ScenarioEnd { run_errors, experiments, quiet_period_us }
+        let Self { run_errors, experiments, quiet_period_us, quiet_seconds_us, .. } = self;
+        ScenarioEnd { run_errors, experiments, quiet_period_us, quiet_seconds_us }
     }
 
     fn begin(&mut self, all: Vec<RunningStep>) {
@@ -301,6 +310,7 @@ impl<'a> ScenarioRun<'a> {
         let polls_requests = self.runner.scenario.provides_sdk();
         loop {
             self.start_requested();
+            self.heal_crash_loops();
             let next = self.sleep_until_next();
             // `until` may depend on an event that is due now.
             let is_due = self.pending.front().is_some_and(|event| event.at <= self.now());
@@ -321,6 +331,7 @@ impl<'a> ScenarioRun<'a> {
                 Some(()) = self.command_futures.next() => {}
                 () = next => self.execute_next(),
                 value = &mut until, if !is_due => return value,
+                () = sleep(exit_limit::POLL_INTERVAL), if self.exit_limit.is_some() => {}
                 () = sleep(REQUEST_POLL_INTERVAL), if polls_requests => {}
             }
         }

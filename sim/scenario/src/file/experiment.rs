@@ -6,20 +6,78 @@ use squall_fault::KubectlVerb;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_yaml::{FileProblems, suggestion};
 
-use super::{ExploreBudget, Fault, PhaseLength, Scenario, ScenarioPhase, ScenarioStep, StepAction};
+use super::{
+    ExploreBudget, Fault, FaultTargets, PhaseLength, Scenario, ScenarioPhase, ScenarioStep,
+    StepAction,
+};
 
 /// The duration of the phase that replaces the experiments if faults are generated.
 const EXPLORATION: Duration = Duration::from_secs(30);
 
+/// Experiments that differ only in the targets of their faults, and can run as one. Its name selects that experiment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExperimentGroup {
+    pub name: String,
+    /// The names of the experiments, in the order of the scenario.
+    pub members: Vec<String>,
+}
+
+impl ExperimentGroup {
+    /// Returns the first member with the faults of all, and its index in `phases`.
+    fn merge(&self, phases: &[ScenarioPhase]) -> Option<(usize, ScenarioPhase)> {
+        let is_member = |it: &ScenarioPhase| it.is_experiment && self.members.contains(&it.name);
+        let first = phases.iter().position(is_member)?;
+        let mut merged = ScenarioPhase { name: self.name.clone().into(), ..phases[first].clone() };
+
+        for other in phases[first + 1..].iter().filter(|it| is_member(it)) {
+            merged.length = PhaseLength::For(merged.length.fixed().max(other.length.fixed())?);
+            for (own, step) in merged.steps.iter_mut().zip(&other.steps) {
+                if let StepAction::Fault(_, FaultTargets::Hosts(hosts)) = &mut own.action
+                    && let StepAction::Fault(_, targets) = &step.action
+                {
+                    hosts.extend(targets.names());
+                }
+            }
+        }
+        Some((first, merged))
+    }
+}
+
 impl Scenario {
+    /// Returns the groups of which the scenario has all members.
+    pub fn groups(&self) -> Vec<ExperimentGroup> {
+        let names = self.experiments();
+        let mut groups = self.experiment_groups.clone();
+        groups.retain(|it| it.members.iter().all(|member| names.contains(member)));
+        groups
+    }
+
+    /// Returns the names that select an experiment, in order. A group precedes its first member.
+    pub fn selectable_experiments(&self) -> Vec<String> {
+        let groups = self.groups();
+        let mut all = Vec::new();
+        for name in self.experiments() {
+            all.extend(groups.iter().filter(|it| it.members[0] == name).map(|it| it.name.clone()));
+            all.push(name);
+        }
+        all
+    }
+
     /// Returns the names of the experiments, in order.
     pub fn experiments(&self) -> Vec<String> {
         let all = self.phases.iter().filter(|phase| phase.is_experiment);
         all.map(|phase| phase.name.value.clone()).collect()
     }
 
-    /// Removes the experiments that are not among `names`.
+    /// Removes the experiments that are not among `names`, and adds the groups that are.
     pub fn select_experiments(&mut self, names: &[String]) {
+        for group in self.groups().iter().filter(|it| names.contains(&it.name)) {
+            if let Some((index, merged)) = group.merge(&self.phases) {
+                self.phases.insert(index, merged);
+            }
+        }
+        self.experiment_groups.clear();
+
         let is_workload = |step: &mut ScenarioStep| matches!(&step.action, StepAction::Exec(exec) if exec.is_top_level_workload());
         let first = self.phases.first_mut().filter(|it| it.is_experiment);
         let workload =
@@ -33,7 +91,7 @@ impl Scenario {
 
     /// Fails unless each of `names` is that of an experiment.
     pub fn check_experiments(&self, names: &[String]) -> Result<(), Diagnostics> {
-        let all = self.experiments();
+        let all = self.selectable_experiments();
         let Some(unknown) = names.iter().find(|name| !all.contains(name)) else { return Ok(()) };
         let error = Diagnostic::new(format!("{} has no experiment `{unknown}`", self.name));
         Err(if all.is_empty() { error } else { error.help(suggestion(unknown, &all)) }.into())

@@ -15,7 +15,7 @@ use super::length::{self, PhaseLength, RawWait};
 use super::load::{self, LoadChange, RawLoad};
 use super::step::exec::RawWorkload;
 use super::step::{self, ExecStep, ScenarioStep, StepAction, WORKLOAD_TIMEOUT};
-use super::values::{BoundedInteger, changes, is_default};
+use super::values::{BoundedInteger, NonEmptyList, RawNames, changes, is_default};
 use crate::units::Time;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +32,10 @@ pub struct ScenarioPhase {
     pub explore: Option<ExploreBudget>,
     /// Assertions on the requests of the phase.
     pub expect: Vec<PhaseExpectation>,
+    /// The services whose health checks an experiment skips while they succeed.
+    pub skip_healthchecks: Vec<Located<String>>,
+    /// The number of failed starts of its targets after which a host fault of an experiment ends early.
+    pub heal_after_exits: Option<u32>,
 }
 
 impl ScenarioPhase {
@@ -48,6 +52,8 @@ impl ScenarioPhase {
             steps,
             explore: None,
             expect,
+            skip_healthchecks: Vec::new(),
+            heal_after_exits: None,
         }
     }
 
@@ -92,6 +98,13 @@ pub(super) struct RawPhase {
     /// Assertions on the requests of the phase. Default: none.
     #[serde(default, skip_serializing_if = "is_default")]
     expect: RawExpect,
+    /// In a simulated experiment on Compose, do not run the health checks of these services while they
+    /// are healthy. No effect if a container mounts the Docker socket. Default: none.
+    skip_healthchecks: Option<RawNames>,
+    /// In an experiment, end a `dns`, `disk`, `clock`, `http` or `stress` fault before its `for` has
+    /// elapsed, when each of its targets has started and exited with an error this many times.
+    /// Default: never.
+    heal_after_exits: Option<BoundedInteger<1, 1_000>>,
 }
 
 /// Returns the phases of a scenario that defines none: one for its workload or, without a workload,
@@ -112,6 +125,8 @@ pub(super) fn default_phases(
         explore,
         steps: Vec::new(),
         expect: RawExpect::default(),
+        skip_healthchecks: None,
+        heal_after_exits: None,
     };
     let budget = Some(explore.unwrap_or_default());
     let phases = match workload {
@@ -199,6 +214,10 @@ fn read(
         problems.add_with_help(line, message, "write `phase: NAME`");
         return None;
     };
+    if !is_experiment && (form.skip_healthchecks.is_some() || form.heal_after_exits.is_some()) {
+        let message = "`skip_healthchecks` and `heal_after_exits` apply only to an experiment";
+        problems.add_with_help(line, message, "remove the key, or write `experiment: NAME`");
+    }
     let length = length::one_of((form.r#for, form.requests, form.wait, form.workload));
     let length = problems.check(name.line, length)?;
     if let Some(explore) = &form.explore {
@@ -225,6 +244,8 @@ fn read(
         steps: steps.filter_map(|one| step::read(one, clients, problems)).flatten().collect(),
         explore: form.explore.map(|explore| explore.value),
         expect: form.expect.0,
+        skip_healthchecks: form.skip_healthchecks.map(|names| names.0).unwrap_or_default(),
+        heal_after_exits: form.heal_after_exits.map(|count| count.0),
     })
 }
 
@@ -242,5 +263,11 @@ pub(super) fn to_raw(phase: &ScenarioPhase, clients: &[ScenarioClient]) -> RawPh
         explore: phase.explore.clone().map(Into::into),
         steps: steps.collect(),
         expect: RawExpect(phase.expect.clone()),
+        skip_healthchecks: (phase.is_experiment && !phase.skip_healthchecks.is_empty())
+            .then(|| NonEmptyList(phase.skip_healthchecks.clone())),
+        heal_after_exits: phase
+            .heal_after_exits
+            .filter(|_| phase.is_experiment)
+            .map(BoundedInteger),
     }
 }

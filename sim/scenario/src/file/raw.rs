@@ -248,6 +248,7 @@ pub(super) fn read(
         roles: roles.unwrap_or_default(),
         phases,
         default_experiments: default,
+        experiment_groups: Vec::new(),
         invariants: Vec::new(),
         properties: property::read_all(form.properties, problems),
         default_properties: form.default_properties.unwrap_or_default().value,

@@ -164,6 +164,9 @@ impl TargetLookup<'_> {
                 self.replicated_workload(name);
             }
         }
+        for name in &phase.skip_healthchecks {
+            self.unit(name);
+        }
         for step in &phase.steps {
             self.step(step);
         }

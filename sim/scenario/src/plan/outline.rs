@@ -43,6 +43,8 @@ pub struct SystemOutline {
     pub containers: Vec<ContainerInfo>,
     /// The longest time that a health check, readiness probe or liveness probe needs to report a failure.
     pub detection_time: Duration,
+    /// The longest interval of those checks and probes.
+    pub probe_interval: Duration,
     /// The longest grace period of a Kubernetes pod.
     pub grace_max: Duration,
     /// Orchestrator-specific terms for error messages.
@@ -137,6 +139,7 @@ impl SystemOutline {
             add(&mut all.unsupported, other.unsupported, |it| &it.message);
             add(&mut all.containers, other.containers, |it| &it.name);
             all.detection_time = all.detection_time.max(other.detection_time);
+            all.probe_interval = all.probe_interval.max(other.probe_interval);
             all.grace_max = all.grace_max.max(other.grace_max);
         }
         all
@@ -211,6 +214,7 @@ impl SystemOutline {
         let names = containers.iter().flat_map(|container| &container.names);
         let checks =
             plan.services.iter().filter_map(|service| Some(&service.healthcheck.as_ref()?.value));
+        let probe_interval = checks.clone().map(|it| it.interval).max().unwrap_or_default();
         let detection_times = checks.map(|it| detection_time(it.interval, it.timeout, it.retries));
 
         Self {
@@ -228,6 +232,7 @@ impl SystemOutline {
             unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
             detection_time: detection_times.max().unwrap_or_default(),
+            probe_interval,
             grace_max: Duration::ZERO,
             terms: COMPOSE,
         }
@@ -265,6 +270,7 @@ impl SystemOutline {
         });
         let containers = plan.workloads.iter().flat_map(|workload| &workload.template.containers);
         let probes = containers.flat_map(|it| it.readiness.iter().chain(&it.liveness));
+        let probe_interval = probes.clone().map(|it| it.period).max().unwrap_or_default();
         let detection_times = probes.map(|it| detection_time(it.period, it.timeout, it.failures));
 
         Self {
@@ -282,6 +288,7 @@ impl SystemOutline {
             unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
             detection_time: detection_times.max().unwrap_or_default(),
+            probe_interval,
             grace_max: plan.workloads.iter().map(|it| it.template.grace).max().unwrap_or_default(),
             terms: KUBERNETES,
         }

@@ -4,9 +4,9 @@ use squall_finding::SavedRun;
 use squall_record::sweep::{FailureCounts, FindingStatus, TrackedFinding};
 use squall_record::{Replay, RunRecord, Selection, Verdict};
 
+use super::ExperimentSettings;
 use super::runs::PooledRuns;
 use super::search::{Failure, Job, Run, Runs, Search};
-use super::{ExperimentSettings, selected_names};
 use crate::{Executor, Stop, SweepScenario, add_traces, finding};
 
 /// Returns the rows of the saved findings before any run.
@@ -30,7 +30,7 @@ pub(super) fn try_saved(
 ) -> Result<(), Stop> {
     let source = runs.source;
     let settings = runs.settings;
-    let selected = selected_names(source);
+    let selected = &source.selection.experiments;
     for (index, (file, row)) in source.testbed.findings().iter().zip(rows).enumerate() {
         let has_occurred = search.failures.iter().any(|it| file.is(&it.id, source.testbed.base()));
         let has_ended = !settings.keeps_going && !search.failures.is_empty();
@@ -41,7 +41,8 @@ pub(super) fn try_saved(
         let seed = file.scenario.seed.unwrap_or(settings.seed);
         let names = file.experiments(source.testbed.base());
         let job = names.map_or(Job::File(index), |names| Job::Series(names, seed));
-        let is_selected = |names: &[String]| names.iter().all(|it| selected.contains(it));
+        let is_selected =
+            |names: &[String]| selected.is_empty() || names.iter().all(|it| selected.contains(it));
         let is_tried = match &job {
             Job::Series(names, _) => is_selected(names),
             // The file has not passed the restrictions of a real platform, such as that of writes.

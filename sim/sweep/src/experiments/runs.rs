@@ -10,13 +10,14 @@ use squall_testbed::child::{Progress, Reporter};
 use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
 
 use super::search::{Job, Run, RunEvent, Runs};
-use super::{ExperimentSettings, real, selected_names};
+use super::{ExperimentSettings, Schedule, real};
 use crate::pool::JobEvent;
 use crate::{Executor, Pool, Stop, SweepScenario};
 
 pub(super) struct PooledRuns<'a> {
     pub(super) source: &'a SweepScenario,
     pub(super) settings: ExperimentSettings<'a>,
+    schedule: &'a Schedule,
     executor: &'a Executor,
     pool: Pool<'a, Job, Result<Run, String>>,
     on_result: &'a mut dyn FnMut(&Experiment, bool),
@@ -29,13 +30,24 @@ impl<'a> PooledRuns<'a> {
     pub(super) fn new(
         executor: &'a Executor,
         source: &'a SweepScenario,
+        schedule: &'a Schedule,
         settings: ExperimentSettings<'a>,
         on_result: &'a mut dyn FnMut(&Experiment, bool),
     ) -> Self {
         let pool =
             executor.pool(move |job: &Job, reporter| job.simulate(source, settings, reporter));
         let (experiments, errors, platform_error) = Default::default();
-        Self { source, settings, executor, pool, on_result, experiments, errors, platform_error }
+        Self {
+            source,
+            settings,
+            schedule,
+            executor,
+            pool,
+            on_result,
+            experiments,
+            errors,
+            platform_error,
+        }
     }
 
     /// Returns the results of the experiments, and the errors.
@@ -80,17 +92,24 @@ impl Runs for PooledRuns<'_> {
         }
 
         let plan = self.source.testbed.base();
-        let ended = self.experiments.len();
-        let count = selected_names(self.source).len();
-        let activity = if is_repetition {
-            "repeating a failure".to_owned()
-        } else {
-            format!("{} of {count} experiments", ended.min(count))
+        let Self { schedule, experiments, .. } = self;
+        let status = |early: &[(Job, Progress)]| {
+            // Results are reported in order, so those of the later series wait here.
+            let waiting = early.iter().filter_map(|(_, progress)| match progress {
+                Progress::Passed(experiment) => Some(experiment),
+                Progress::Activity(..) => None,
+            });
+            let (ended, count) = schedule.progress(experiments.iter().chain(waiting));
+            let activity = if is_repetition {
+                "repeating a failure".to_owned()
+            } else {
+                format!("{ended} of {count} experiments")
+            };
+            ((100 * ended / count) as u8, activity)
         };
-        self.pool.status = Some(((100 * ended / count).min(100) as u8, activity));
 
         loop {
-            match self.pool.next_event(job, later)? {
+            match self.pool.next_event(job, later, status)? {
                 JobEvent::Progress(Progress::Passed(mut passed)) => {
                     plan.secrets.mask(&mut passed);
                     return Ok(RunEvent::Passed(passed));

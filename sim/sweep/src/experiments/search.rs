@@ -4,6 +4,9 @@
 //! experiment that does not pass ends its series, and the rest continue after a new start. A new failure
 //! is repeated with one experiment.
 //!
+//! A *group* has the faults of several experiments at once. Only its clean pass counts. Otherwise its members decide,
+//! because a system need not survive simultaneous faults, and one fault can hide the effect of another.
+//!
 //! The search is sequential. It starts later runs only speculatively, so its results depend
 //! neither on the number of jobs nor on the order in which runs end.
 
@@ -14,10 +17,8 @@ use serde::{Deserialize, Serialize};
 use squall_finding::FindingId;
 use squall_record::{Experiment, RunRecord, Signature, Summary, Verdict};
 
+use super::schedule::Schedule;
 use crate::Stop;
-
-/// Maximum number of experiments in a series. Its start and its quiet period cost about as much as four of them.
-const SERIES_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Job {
@@ -73,54 +74,86 @@ pub(super) trait Runs {
 pub(super) struct Search {
     pub(super) series: Vec<Run>,
     pub(super) failures: Vec<Failure>,
+    /// The groups that have failed, although each of their members passes.
+    pub(super) failed_groups: Vec<Run>,
 }
 
-/// Divides experiments into groups, and distributes each group in turn among `width` series. Each of
-/// `alone` gets its own series.
-pub(super) fn divide(shared: &[String], alone: &[String], width: usize) -> Vec<Vec<String>> {
-    let groups = shared.len().div_ceil(SERIES_MAX * width).max(1);
-    let series = shared.chunks(shared.len().div_ceil(groups).max(1)).flat_map(|group| {
-        (0..width.min(group.len()))
-            .map(|first| group[first..].iter().step_by(width).cloned().collect())
-    });
-    series.chain(alone.chunks(1).map(<[String]>::to_vec)).collect()
+/// A series that has not ended yet.
+struct OpenSeries {
+    names: Vec<String>,
+    /// The number of its experiments that have passed.
+    passed: usize,
+}
+
+impl OpenSeries {
+    fn new(schedule: &Schedule, mut names: Vec<String>) -> Self {
+        names.sort_by_key(|name| schedule.position(name));
+        Self { names, passed: 0 }
+    }
+
+    /// Returns the experiment whose result is next, or the last one.
+    fn current(&self) -> &str {
+        &self.names[self.passed.min(self.names.len() - 1)]
+    }
 }
 
 impl Search {
-    /// Runs the series, and reports their experiments in the order of `names`. Ends at the first failure,
+    /// Runs the series, and reports their experiments in the order of the schedule. Ends at the first failure,
     /// unless `keeps_going`.
     pub(super) fn run(
         &mut self,
         runs: &mut impl Runs,
-        (names, series): (&[String], Vec<Vec<String>>),
+        schedule: &Schedule,
         seed: u64,
         keeps_going: bool,
     ) -> Result<(), Stop> {
-        // Each series has the number of its experiments that have passed.
-        let mut open = Vec::from_iter(series.into_iter().map(|series| (series, 0)));
-        let jobs = |open: &[(Vec<String>, usize)]| {
-            Vec::from_iter(open.iter().map(|(series, _)| Job::Series(series.clone(), seed)))
+        let begin = |names| OpenSeries::new(schedule, names);
+        let mut open = Vec::from_iter(schedule.series.iter().cloned().map(begin));
+        let jobs = |open: &[OpenSeries]| {
+            Vec::from_iter(open.iter().map(|it| Job::Series(it.names.clone(), seed)))
         };
+        // The restart of a container repairs what the other faults of the group have broken in it.
+        let is_undecided =
+            |it: &Experiment| schedule.group(&it.name).is_some() && !it.exits.is_empty();
+        let mut failed_groups = Vec::new();
 
         while !open.is_empty() {
-            open.sort_by_key(|(series, passed)| {
-                names.iter().position(|name| Some(name) == series.get(*passed).or(series.last()))
-            });
+            open.sort_by_key(|it| schedule.position(it.current()));
             let all = jobs(&open);
             let run = match runs.next(&all[0], &all[1..], false)? {
                 RunEvent::Passed(experiment) => {
-                    runs.report(experiment, false);
-                    open[0].1 += 1;
+                    if !is_undecided(&experiment) {
+                        runs.report(experiment, false);
+                    }
+                    open[0].passed += 1;
                     continue;
                 }
                 RunEvent::Ended(run) => run,
             };
 
-            let (series, _) = open.remove(0);
+            let OpenSeries { mut names, passed } = open.remove(0);
             let Some(run) = run.map(|run| *run) else { continue };
-            open.extend(rest(&series, &run.record).map(|rest| (rest, 0)));
+            let summary = &run.record.summary;
+            if let Some(group) =
+                summary.experiments.get(passed).and_then(|it| schedule.group(&it.name))
+            {
+                // The whole series is repeated, because an earlier experiment may be the cause.
+                names.splice(passed..=passed, group.members.clone());
+                open.push(begin(names));
+                failed_groups.push(run);
+                continue;
+            }
+
+            let undecided = summary.experiments.iter().filter(|it| is_undecided(it));
+            let mut next = Vec::from_iter(undecided.flat_map(|it| schedule.members(&it.name)));
+            next.extend_from_slice(rest(&names, &run.record));
+            if !next.is_empty() {
+                open.push(begin(next));
+            }
             let is_repeated = self.is_repeated(&run);
-            results(&run.record.summary).for_each(|result| runs.report(result, is_repeated));
+            for result in results(summary).filter(|it| !is_undecided(it)) {
+                runs.report(result, is_repeated);
+            }
             self.series.push(run.clone());
 
             let Some(id) = run.id.clone().filter(|_| !is_repeated) else { continue };
@@ -128,10 +161,45 @@ impl Search {
                 open.clear();
             }
             let mut failure = Failure { run, id, passed_attempts: 0 };
-            let reproduced = failure.reproduce(runs, &jobs(&open));
+            let reproduced = failure.reproduce(runs, schedule, &jobs(&open));
             self.failures.push(failure);
             reproduced?;
         }
+
+        for run in failed_groups {
+            if keeps_going || self.failures.is_empty() {
+                self.retry_members(runs, schedule, run)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives each member of a failed group a second seed, unless one has already failed in the same way. The
+    /// group may have hit a short window that its members have missed.
+    fn retry_members(
+        &mut self,
+        runs: &mut impl Runs,
+        schedule: &Schedule,
+        group: Run,
+    ) -> Result<(), Stop> {
+        let summary = &group.record.summary;
+        let (Job::Series(_, seed), Some(id), Some(last)) =
+            (&group.job, &group.id, summary.experiments.last())
+        else {
+            return Ok(());
+        };
+        if self.failures.iter().any(|it| it.id.signature.matches(&id.signature)) {
+            return Ok(());
+        }
+
+        for member in schedule.members(&last.name) {
+            if let Some(failure) = try_alone(runs, (member, *seed, 1), id, &[])? {
+                results(&failure.run.record.summary).for_each(|it| runs.report(it, false));
+                self.failures.push(failure);
+                return Ok(());
+            }
+        }
+        self.failed_groups.push(group);
         Ok(())
     }
 
@@ -145,36 +213,57 @@ impl Search {
 impl Failure {
     /// If several experiments have run, tries each alone, in order. The one that failed comes first, and gets a
     /// second seed, because its fault may have to hit a short window.
-    fn reproduce(&mut self, runs: &mut impl Runs, later: &[Job]) -> Result<(), Stop> {
+    fn reproduce(
+        &mut self,
+        runs: &mut impl Runs,
+        schedule: &Schedule,
+        later: &[Job],
+    ) -> Result<(), Stop> {
         let Job::Series(_, seed) = self.run.job else { return Ok(()) };
+        let mut attempts = Vec::new();
         let mut ran = self.run.record.summary.experiments.clone();
         ran.sort_by_key(|it| it.verdict != Verdict::Failed);
+        for experiment in &ran {
+            let seeds = 0..=u32::from(experiment.verdict == Verdict::Failed);
+            let members = schedule.members(&experiment.name);
+            attempts.extend(
+                seeds.flat_map(|passed| members.iter().map(move |it| (it.clone(), seed, passed))),
+            );
+        }
+        if attempts.iter().all(|(name, ..)| *name == ran[0].name) {
+            return Ok(());
+        }
 
-        for experiment in ran.iter().filter(|_| ran.len() > 1) {
-            for passed_attempts in 0..=u32::from(experiment.verdict == Verdict::Failed) {
-                let job = Job::Series(
-                    vec![experiment.name.clone()],
-                    seed.wrapping_add(passed_attempts.into()),
-                );
-                let Some(run) = runs.get(&job, later)? else { continue };
-                if let Some(id) =
-                    run.id.clone().filter(|it| it.signature.matches(&self.id.signature))
-                {
-                    *self = Self { run, id, passed_attempts };
-                    return Ok(());
-                }
+        for attempt in attempts {
+            if let Some(failure) = try_alone(runs, attempt, &self.id, later)? {
+                *self = failure;
+                break;
             }
         }
         Ok(())
     }
 }
 
+/// Runs one experiment, with the seed that follows those of its `passed_attempts`. Returns its failure, if that has
+/// the signature of `expected`.
+fn try_alone(
+    runs: &mut impl Runs,
+    (name, first_seed, passed_attempts): (String, u64, u32),
+    expected: &FindingId,
+    later: &[Job],
+) -> Result<Option<Failure>, Stop> {
+    let job = Job::Series(vec![name], first_seed.wrapping_add(passed_attempts.into()));
+    let Some(run) = runs.get(&job, later)? else { return Ok(None) };
+    let id = run.id.clone().filter(|it| it.signature.matches(&expected.signature));
+    Ok(id.map(|id| Failure { run, id, passed_attempts }))
+}
+
 /// Returns the experiments that a series did not reach. A failure that precedes the first would recur.
-fn rest(series: &[String], record: &RunRecord) -> Option<Vec<String>> {
+fn rest<'a>(series: &'a [String], record: &RunRecord) -> &'a [String] {
     let ran = &record.summary.experiments;
     let failure_us = record.failure_us(Signature::all(&record.summary).first());
     let has_started = ran.first().is_some_and(|it| failure_us.is_none_or(|at| at >= it.from_us));
-    (has_started && ran.len() < series.len()).then(|| series[ran.len()..].to_vec())
+    if has_started { &series[ran.len()..] } else { &[] }
 }
 
 /// Returns the results of a series: one for each experiment, and one for a failure outside them. They omit

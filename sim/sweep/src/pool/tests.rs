@@ -70,7 +70,7 @@ proptest! {
         let all = Vec::from_iter(0..20);
         let mut pool = Pool::new(&executor, backend());
         for job in 0..20 {
-            let result = pool.next_event(&job, &all[job as usize + 1..]);
+            let result = pool.next_event(&job, &all[job as usize + 1..], |_| Default::default());
             prop_assert_eq!(result, Ok(JobEvent::Ended(ChildOutcome::Value(2 * job))));
         }
     }

@@ -154,8 +154,10 @@ fn run_negative_control(
     let Ok(planned) = requests.and_then(|it| project.planner.plan(it)) else {
         return Ok(None);
     };
-    let control = planned
-        .control(Control::Negative { delay: found.warm_up(true), command_timeout: Duration::ZERO });
+    let control = planned.control(Control::Negative {
+        delay: found.negative_control_delay(),
+        command_timeout: Duration::ZERO,
+    });
 
     let record = preliminary::run(project.frontend(), "stopping the datastores", |_| {
         let options = RunOptions { seed: BASELINE_SEED, ..RunOptions::default() };

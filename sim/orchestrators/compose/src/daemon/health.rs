@@ -7,7 +7,17 @@ use squall_container::hosts::HostId;
 use squall_record::Event;
 use tokio::time::Instant;
 
-use super::{ComposeSupervisor, ContainerHealth, ContainerPhase};
+use super::{Compose, ComposeSupervisor, ContainerHealth, ContainerPhase};
+
+impl Compose {
+    /// Postpones the healthchecks of these services while they succeed, until the next call. It has no effect if a
+    /// container can read the health from the Docker API.
+    pub fn skip_healthchecks(&self, services: Vec<String>) {
+        if !self.uses_docker_api() {
+            self.inner.unchecked.send_replace(services);
+        }
+    }
+}
 
 impl ComposeSupervisor {
     /// Starts the healthcheck task of a running container, if it has a healthcheck.
@@ -41,6 +51,10 @@ impl ComposeSupervisor {
             let uses_start_interval = started.elapsed() < check.start_period && starting;
             let interval = if uses_start_interval { check.start_interval } else { check.interval };
             tokio::time::sleep(shift.map_or(interval, |shift| interval.mul_f64(shift))).await;
+            if let Some(service) = self.service_if_passing(host) {
+                // `self` owns the sender, so the channel cannot close.
+                let _ = self.unchecked.subscribe().wait_for(|all| !all.contains(&service)).await;
+            }
             let is_in_start_period = started.elapsed() < check.start_period;
             let run = self.manager.exec(host, check.test.clone());
             let result = tokio::time::timeout(check.timeout, run).await;
@@ -49,6 +63,17 @@ impl ComposeSupervisor {
                 return;
             }
         }
+    }
+
+    /// Returns the service of a container whose checks are skipped, if its last one has succeeded.
+    fn service_if_passing(&self, host: HostId) -> Option<String> {
+        let state = self.lock();
+        let member = state.member(host)?;
+        let service = &member.container.service.name;
+        let is_passing = member.health == Some(ContainerHealth::Healthy)
+            && member.failures == 0
+            && !member.was_paused;
+        (is_passing && self.unchecked.borrow().contains(service)).then(|| service.clone())
     }
 
     /// Records one healthcheck result. Returns false if the container has since stopped, paused or

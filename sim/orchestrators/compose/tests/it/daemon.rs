@@ -519,6 +519,26 @@ async fn health_status_depends_on_consecutive_failures() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn healthchecks_are_skipped_only_while_they_succeed() {
+    let check = ", healthcheck: {test: [CMD, probe], interval: 10s, retries: 3}";
+    let (compose, fake) = system(&services(&[("db", check)]));
+    compose.up().await.unwrap();
+    let count = || fake.history_matching(&["exec"]).len();
+
+    compose.skip_healthchecks(vec!["db".to_owned()]);
+    fake.set_unhealthy("db", true);
+    sleep_ms(100_000).await;
+    assert_eq!(count(), 1);
+    compose.skip_healthchecks(Vec::new());
+    sleep_ms(1_000).await;
+    assert_eq!(count(), 2);
+
+    compose.skip_healthchecks(vec!["db".to_owned()]);
+    sleep_ms(25_000).await;
+    assert_eq!(compose.status()[0].health, Some(ContainerHealth::Unhealthy));
+}
+
+#[tokio::test(start_paused = true)]
 async fn service_scales_up_and_down() {
     let text = "name: demo\nservices:\n  web: {image: x}\n  one: {image: x, ports: ['80:80']}\n";
     let (compose, fake) = system(text);

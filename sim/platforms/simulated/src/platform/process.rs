@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, TryFutureExt};
 use squall_container::HostManager;
@@ -175,9 +175,11 @@ impl SimulatedPlatform {
             journal: self.journal.clone(),
             host: self.name(host),
             at: self.control.now(),
+            started: Instant::now(),
             label,
             failure: Some("did not finish".to_owned()),
         };
+        self.journal.record_probe_start(report.at);
         let status = self.control.exec(host, move |handle| {
             let mut handle = policies(handle).with_spec(&spec);
             prepare(&mut handle, &mut command);
@@ -241,6 +243,7 @@ struct CheckReport {
     journal: Arc<Journal>,
     host: Arc<str>,
     at: Duration,
+    started: Instant,
     label: String,
     failure: Option<String>,
 }
@@ -260,6 +263,8 @@ impl Drop for CheckReport {
     fn drop(&mut self) {
         /// Reports show less than this, after they have masked the text.
         const CHARS_MAX: usize = 1_000;
+        let end = self.at + self.started.elapsed();
+        self.journal.record_probe_end(self.at, end, self.failure.is_some());
         if let Some(failure) = &self.failure {
             let text = format!("a health check or hook {failure} ({})", self.label);
             self.journal.record_unlogged_error(self.at, &self.host, &one_line(&text, CHARS_MAX));

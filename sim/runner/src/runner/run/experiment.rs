@@ -12,6 +12,7 @@ use squall_scenario::timeline::TimelinePart;
 use tokio::time::{sleep, sleep_until};
 
 use super::ending::Ending;
+use super::exit_limit::ExitLimit;
 use super::quiet_period::Load;
 use super::{ScenarioRun, late_effects};
 use crate::runner::notes;
@@ -48,6 +49,11 @@ impl ScenarioRun<'_> {
         if phase.steps.iter().any(|step| step.action.fault() == Some(&Fault::PowerOff)) {
             self.run_until(sleep_until(self.recorder.scenario_start() + WRITEBACK)).await;
         }
+
+        let from_us = micros(runner.platform.now());
+        self.exit_limit = phase.heal_after_exits.map(|exits| ExitLimit { exits, from_us });
+        let skipped = phase.skip_healthchecks.iter().map(|name| name.value.clone());
+        runner.system.skip_healthchecks(skipped.collect());
         true
     }
 
@@ -63,6 +69,8 @@ impl ScenarioRun<'_> {
         let runner = self.runner;
         let phases = &runner.scenario.phases;
         let rules = runner.rules();
+        self.exit_limit = None;
+        runner.system.skip_healthchecks(Vec::new());
         self.finish_clients(&self.clients_of(part)).await;
         if !phases[part.phases.start].expect.is_empty() {
             self.run_until(sleep(CHECK_DELAY)).await;

@@ -6,7 +6,7 @@ use squall_check::verdict::{
     Control, Recovery, Rules, is_quiet, needs_quiet_period, quiet_period_left,
 };
 use squall_container::hosts::HostId;
-use squall_record::micros;
+use squall_record::{Verdict, micros};
 use squall_scenario::file::load::last_paces;
 use squall_scenario::file::{RequestPace, ScenarioClient};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};
@@ -27,6 +27,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The end of the quiet period in which a client whose load was turned off is idle, so that asynchronous
 /// work can complete.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
+
+/// The time after which a probe in progress counts as unfinished.
+const PROBE_TIME: Duration = Duration::from_secs(2);
 
 /// The length of a schedule that lasts until its client is stopped.
 const UNTIL_STOPPED: Duration = Duration::from_hours(7 * 24);
@@ -52,7 +55,8 @@ impl ScenarioRun<'_> {
                 true
             }
             (None, _) if needs_quiet_period(rules, &runner.journal.timeline()) => {
-                self.wait_until_quiet(rules, healed_us).await
+                self.wait_for_probes(rules, healed_us).await
+                    || self.wait_until_quiet(rules, healed_us).await
             }
             _ => return true,
         };
@@ -62,13 +66,35 @@ impl ScenarioRun<'_> {
         is_quiet
     }
 
+    /// At the end of a series, waits for fewer quiet seconds than a failing probe needs to be detected. Returns true
+    /// if they suffice, because every probe in them has succeeded.
+    async fn wait_for_probes(&mut self, rules: &Rules, healed_us: u64) -> bool {
+        let runner = self.runner;
+        // Each probe must see an effect that takes `QUIET_MIN`, and have time to end.
+        let time = Recovery::QUIET_MIN + runner.outline.probe_interval + PROBE_TIME;
+        let is_series = self.experiments.len() > 1
+            && self.experiments.iter().all(|it| it.verdict == Verdict::Passed);
+        let is_default = runner.scenario.recovery.is_some_and(|it| it.quiet.is_none());
+        let is_shorter = rules.recovery.is_some_and(|it| time < it.quiet());
+        if !(is_series && is_default && is_shorter && runner.platform.is_simulated()) {
+            return false;
+        }
+
+        let is_quiet = self.wait_until_quiet(&rules.clone().with_quiet_max(time), healed_us).await;
+        let now = runner.platform.now();
+        let [from, until] = [time, PROBE_TIME].map(|it| now.saturating_sub(it));
+        let suffices = is_quiet && runner.journal.have_probes_succeeded(from, until);
+        self.quiet_seconds_us = suffices.then(|| micros(time));
+        suffices
+    }
+
     /// Continues until the system has been quiet for `recovery.quiet`. Returns false if that does not
     /// begin within `recovery.within`.
     pub(super) async fn wait_until_quiet(&mut self, rules: &Rules, healed_us: u64) -> bool {
         while self.are_clients_idle
             && let Some((load, time)) = self.next_load(rules, healed_us)
         {
-            let hosts = self.start_load(load, time);
+            let hosts = self.start_load(rules, load, time);
             self.run_until(sleep(time)).await;
             // An overloaded system would recover during an interruption of the full load.
             while load == Load::Full
@@ -98,15 +124,15 @@ impl ScenarioRun<'_> {
     }
 
     pub(super) async fn run_load(&mut self, load: Load, time: Duration) {
-        let hosts = self.start_load(load, time);
+        let hosts = self.start_load(&self.runner.rules(), load, time);
         self.run_until(sleep(time)).await;
         self.stop_load(&hosts).await;
     }
 
     /// Starts the clients for at least `time`, and returns their hosts.
-    fn start_load(&self, load: Load, time: Duration) -> Vec<HostId> {
+    fn start_load(&self, rules: &Rules, load: Load, time: Duration) -> Vec<HostId> {
         let scenario = &self.runner.scenario;
-        let quiet = self.runner.rules().recovery.unwrap_or_default().quiet();
+        let quiet = rules.recovery.unwrap_or_default().quiet();
         let interval = REDUCED_INTERVAL.max(quiet / REDUCED_ITERATIONS);
         let clients = scenario.clients.iter().zip(self.clients).zip(last_paces(scenario));
 

@@ -81,6 +81,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     unchecked_requests: Vec::new(),
                     is_starter: false,
                     default_experiments: None,
+                    experiment_groups: Vec::new(),
                     next_version: None,
                     allow_failure,
                     finding: None,
@@ -456,6 +457,8 @@ fn phase(clients: Vec<String>) -> impl Strategy<Value = ScenarioPhase> {
             ScenarioPhase {
                 name,
                 is_experiment: false,
+                skip_healthchecks: Vec::new(),
+                heal_after_exits: None,
                 length: match kind {
                     0 => PhaseLength::Requests(u32::try_from(length_ms).unwrap()),
                     1 => PhaseLength::Rollout {

@@ -2,8 +2,10 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use squall_record::Invariant;
+use squall_scenario::file::ExperimentGroup;
 
 use super::*;
+use crate::experiments::schedule::divide;
 
 /// Decides whether a run fails after the experiments so far, and in which check.
 type System<'a> = &'a dyn Fn(&[String], u64) -> Option<&'static str>;
@@ -70,9 +72,19 @@ fn run<'a>(
     late: System<'a>,
 ) -> (Search, FakeRuns<'a>) {
     let names = Vec::from_iter((0..count).map(|it| it.to_string()));
+    let series = divide(&names, &[], 2);
+    search(&Schedule { names, groups: Vec::new(), series }, keeps_going, system, late)
+}
+
+fn search<'a>(
+    schedule: &Schedule,
+    keeps_going: bool,
+    system: System<'a>,
+    late: System<'a>,
+) -> (Search, FakeRuns<'a>) {
     let mut runs = FakeRuns { system, late, reported: Vec::new(), events: BTreeMap::new() };
     let mut search = Search::default();
-    search.run(&mut runs, (&names, divide(&names, &[], 2)), 1, keeps_going).unwrap();
+    search.run(&mut runs, schedule, 1, keeps_going).unwrap();
     (search, runs)
 }
 
@@ -104,6 +116,34 @@ fn failure_is_reduced_to_one_experiment_if_possible() {
 fn first_failure_needs_one_start_of_each_series_and_one_reproduction() {
     let (_, runs) = run(20, false, &|ran, _| has(ran, "3").then_some("a"), &|_, _| None);
     assert_eq!((runs.events.len(), runs.reported.len()), (3, 4));
+}
+
+#[test]
+fn members_decide_unless_their_group_passes() {
+    let words = |text: &str| Vec::from_iter(text.split(' ').map(str::to_owned));
+    let schedule = Schedule {
+        names: words("first xy x y last"),
+        groups: vec![ExperimentGroup { name: "xy".to_owned(), members: words("x y") }],
+        series: vec![words("first xy last")],
+    };
+    let never: System<'_> = &|_, _| None;
+    // Returns the reported experiments, the run of the failure, and the number of failed groups.
+    let check = |system: System<'_>, late: System<'_>| {
+        let (mut search, runs) = search(&schedule, false, system, late);
+        let reported = Vec::from_iter(runs.reported.into_iter().map(|it| it.name)).join(" ");
+        (reported, search.failures.pop().map(|it| it.run.job), search.failed_groups.len())
+    };
+    let y = |seed| Some(Job::Series(words("y"), seed));
+    let has_y = |ran: &[String]| has(ran, "xy") || has(ran, "y");
+
+    assert_eq!(check(never, never), ("first xy last".into(), None, 0));
+    assert_eq!(check(&|ran, _| has_y(ran).then_some("a"), never), ("first x y".into(), y(1), 0));
+    assert_eq!(check(never, &|ran, _| has_y(ran).then_some("a")).1, y(1));
+    let both: System<'_> = &|ran, _| has(ran, "xy").then_some("a");
+    assert_eq!(check(both, never), ("first x y last".into(), None, 1));
+    let rare: System<'_> =
+        &|ran, seed| (has(ran, "xy") || (has_y(ran) && seed == 2)).then_some("a");
+    assert_eq!(check(rare, never), ("first x y last".into(), y(2), 0));
 }
 
 proptest! {

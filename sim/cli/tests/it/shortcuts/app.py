@@ -1,0 +1,61 @@
+"""`api` calls the backends `a` and `b`. $BUG selects a defect that a cheaper default run could miss."""
+
+import os
+import socket
+import sys
+import time
+from pathlib import Path
+
+NAME, BUG = sys.argv[1], os.environ.get("BUG")
+MARKER = Path("/tmp/starting")
+state = {"is_broken": False, "leaked": 0, "both_down_at": None}
+
+
+def is_down(backend):
+    """A timeout does not count, so that partitions do not trigger the defects."""
+    try:
+        socket.create_connection((backend, 8000), 1).close()
+    except TimeoutError:
+        return False
+    except OSError:
+        return True
+    return False
+
+
+def is_healthy():
+    if BUG == "health-leak" and is_down("a"):
+        state["leaked"] += 1
+        state["is_broken"] |= state["leaked"] > 15
+    return True
+
+
+def works():
+    down = [backend for backend in "ab" if is_down(backend)]
+    if BUG == "hidden-by-restart" and "a" in down:
+        sys.exit(1)
+    state["is_broken"] |= BUG == "hidden-by-restart" and "b" in down
+
+    if BUG == "needs-both-faults" and len(down) == 2:
+        state["both_down_at"] = state["both_down_at"] or time.monotonic()
+    elif not down and state["both_down_at"]:
+        state["is_broken"] |= time.monotonic() - state["both_down_at"] < 20
+        state["both_down_at"] = None
+    return not down and not state["is_broken"]
+
+
+if NAME == "api" and BUG in ("exits", "second-start"):
+    time.sleep(1)
+    if is_down("a") and not (BUG == "second-start" and MARKER.exists()):
+        MARKER.touch()
+        sys.exit(1)
+    state["is_broken"] = is_down("a")
+
+with socket.create_server(("", 8000)) as server:
+    while True:
+        with server.accept()[0] as client:
+            try:
+                if request := client.recv(4096):
+                    is_ok = is_healthy() if b" /health " in request else works()
+                    client.sendall(b"HTTP/1.0 %d -\r\n\r\n{}" % (200 if is_ok else 503))
+            except OSError:
+                pass
