@@ -19,8 +19,8 @@
 //! A failure caused by faults must remain caused by faults. A failing candidate is therefore also
 //! run without its faults; if it still fails (for example because a required service was removed),
 //! it is a different failure and is rejected. For the same reason, a candidate may not have more
-//! concurrent faults or less recovery time than the original. Likewise, a failure that needs no
-//! fault but needs commands must disappear without them.
+//! concurrent faults or less recovery time than the original, and one change may at most double the
+//! requests. Likewise, a failure that needs no fault but needs commands must disappear without them.
 //!
 //! A failure must keep its [`Signature`](squall_record::Signature). The workloads that precede a
 //! property are never removed, because they may create the data that it reads.

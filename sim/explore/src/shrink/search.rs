@@ -290,8 +290,11 @@ impl<'a> ShrinkSearch<'a> {
         {
             return None;
         }
-        let size = Some(ScenarioSize::new(&candidate, self.goal.layout));
-        let size = size.filter(|size| *size < self.size)?;
+        let size = ScenarioSize::new(&candidate, self.goal.layout);
+        // Without the step that ends a burst, a scenario is smaller, but it is slower and may overload the system.
+        if size >= self.size || size.requests > self.size.requests.saturating_mul(2) {
+            return None;
+        }
         let text = write(&candidate, "");
         let invariants = squall_check::InvariantRegistry::with_types_of(&candidate.invariants);
         let scenario = Scenario::read_as(candidate.file.clone(), &text, None, &invariants).ok()?;

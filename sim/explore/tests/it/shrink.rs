@@ -370,3 +370,23 @@ fn first_candidate_ends_after_the_violation_and_keeps_final_reads() {
         assert_eq!(kill.duration, Some(Duration::from_secs(kill_s)));
     }
 }
+
+#[test]
+fn step_that_ends_a_burst_is_not_removed_without_the_burst() {
+    let text = "scenario: s
+system: {compose: c.yml}
+clients: [{name: load, get: 'http://localhost/', rate: 1/s}]
+phases:
+  - phase: a
+    for: 30s
+    steps: [{at: 1s, load: 1000/s}, {at: 1040ms, load: on}, {at: 1040ms, kill: x, for: 20s}]";
+    let scenario = Scenario::read("s.yaml".into(), text).unwrap();
+    let requests = |it: &Scenario| ScenarioSize::new(it, &SystemLayout::default()).requests;
+
+    search(&scenario, 500, |candidate| {
+        assert!(requests(candidate) <= 2 * requests(&scenario), "{}", write(candidate, ""));
+        let is_down =
+            span(candidate, ProcessAction::Kill, "x").is_some_and(|it| it.1.as_secs() > 20);
+        is_down && write(candidate, "").contains("1000/s")
+    });
+}
