@@ -12,7 +12,7 @@ use std::sync::Arc;
 use squall_host::Host;
 
 use crate::config::Config;
-use crate::filesystem::{CreationTime, GuestFiles, volume_creation_times};
+use crate::filesystem::{CreationTime, GuestFiles, default_creation_time, volume_creation_times};
 use crate::processes::{ProcessId, Processes};
 use crate::safe_open::GuestRoot;
 use crate::userns::is_real_root;
@@ -35,6 +35,7 @@ pub(crate) struct Files {
     has_change: bool,
     /// Creation time of each volume, keyed by device number.
     volume_creation_times: BTreeMap<u64, CreationTime>,
+    default_creation_time: CreationTime,
     /// The container's bind-mounted directories.
     mounted: Vec<PathBuf>,
     is_bind_mount_by_device: BTreeMap<u64, bool>,
@@ -59,6 +60,7 @@ impl Files {
             has_operation: false,
             has_change: false,
             volume_creation_times: volume_creation_times(host, &store),
+            default_creation_time: default_creation_time(host, &store),
             mounted: config.mounts.mounted(),
             is_bind_mount_by_device: BTreeMap::new(),
             has_disk_fault: false,
@@ -116,7 +118,7 @@ impl Files {
 
     /// Returns the time at which the file system on a device was created.
     pub(crate) fn creation_time(&self, device: u64) -> CreationTime {
-        self.volume_creation_times.get(&device).copied().unwrap_or(self.store.created)
+        self.volume_creation_times.get(&device).copied().unwrap_or(self.default_creation_time)
     }
 
     /// Returns whether a device holds a bind-mounted directory, if that is known.

@@ -7,8 +7,8 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use rustix::mount::{
     MountFlags, MountPropagationFlags, UnmountFlags, mount_change, mount_remount, unmount,
@@ -23,7 +23,7 @@ use tokio::sync::mpsc;
 use crate::affinity::ReservedCpu;
 use crate::clock::S;
 use crate::console::ExecSession;
-use crate::rootfs::ProjectLayers;
+use crate::rootfs::{ProjectLayers, SharedView};
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestLimits;
 use crate::sys::host_ns;
@@ -45,6 +45,8 @@ pub(crate) struct GuestFiles {
     pub(crate) timestamps: TimestampTable,
     _cpu: ReservedCpu,
     pub(crate) project_layers: Mutex<Option<Box<ProjectLayers>>>,
+    /// The overlay through which guests see these files, if they are a shared bind mount that has one.
+    pub(crate) view: OnceLock<Option<SharedView>>,
     durable: Mutex<DurableState>,
     /// Sends exec sessions to the guest that currently uses these files.
     pub(crate) exec_sender: Mutex<Option<mpsc::Sender<ExecSession>>>,
@@ -119,6 +121,7 @@ impl GuestFiles {
             timestamps: TimestampTable::default(),
             _cpu: ReservedCpu::reserve(),
             project_layers: Mutex::default(),
+            view: OnceLock::new(),
             durable: Mutex::new(state),
             exec_sender: Mutex::default(),
             volume_mounts: Mutex::default(),
@@ -151,6 +154,10 @@ impl GuestFiles {
 
     pub(crate) fn layer(&self) -> PathBuf {
         self.directory.join("files")
+    }
+
+    pub(crate) fn view(&self) -> Option<&SharedView> {
+        self.view.get()?.as_ref()
     }
 
     /// Sets the capacity. Without a dedicated tmpfs, the local file system's capacity applies.
@@ -211,6 +218,7 @@ impl GuestFiles {
     pub(crate) fn revert_unsynced_changes(&self, now_ns: u64) -> Vec<DiscardedChange> {
         let mut state = self.durable.lock();
         let Some(tracker) = state.tracker.take() else { return Vec::new() };
+        self.view().inspect(|view| view.unmount());
         let scratch = self.directory.join("undo");
         let reverted = fs::create_dir(&scratch).and_then(|()| tracker.lose_power(now_ns, &scratch));
         state.power_loss_error = remove_all(&scratch).err();
@@ -305,6 +313,12 @@ impl Volume {
     pub(crate) fn source(&self) -> io::Result<PathBuf> {
         self.files.ensure_dir(&self.subdirectory)
     }
+
+    /// Returns the local path of the directory as guests see it. It differs from [`Self::source`] for an overlay.
+    pub(crate) fn root(&self) -> io::Result<PathBuf> {
+        let source = self.source()?;
+        self.files.view().map_or(Ok(source), |view| Ok(view.mount(&self.subdirectory)?.to_owned()))
+    }
 }
 
 pub(crate) fn volumes(host: &Host) -> impl Iterator<Item = Volume> {
@@ -329,6 +343,14 @@ pub(crate) fn volume_creation_times(
         times.extend(fs::metadata(&files.directory).map(|metadata| (metadata.dev(), created)));
     }
     times
+}
+
+/// Returns the creation time for the other devices. They include those of a shared overlay, whose files another guest
+/// can have changed before `store` existed.
+pub(crate) fn default_creation_time(host: &Host, store: &GuestFiles) -> CreationTime {
+    let overlays = volumes(host).filter(|it| it.files.view().is_some());
+    let real = overlays.map(|it| it.files.created.real).fold(store.created.real, Timestamp::min);
+    CreationTime { real, ..store.created }
 }
 
 /// Removes a directory recursively, if it exists.

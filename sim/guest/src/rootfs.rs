@@ -7,6 +7,7 @@ mod init;
 mod interface;
 mod procfs;
 mod project;
+mod shared_view;
 mod sysfs;
 mod template;
 
@@ -39,6 +40,7 @@ use crate::userns::is_real_root;
 
 pub(crate) use container_files::reset_layer;
 pub(crate) use project::ProjectLayers;
+pub(crate) use shared_view::SharedView;
 pub(crate) use template::LayerCache;
 
 pub(crate) struct SandboxSetup<'a> {
@@ -265,7 +267,7 @@ impl SandboxDirectory<'_> {
 
         // Directories that are not stored in the upper layer, with their local paths.
         let mut external = BTreeMap::new();
-        let volumes = volumes(setup.host).map(|volume| Ok((volume.source()?, volume.mount_point)));
+        let volumes = volumes(setup.host).map(|volume| Ok((volume.root()?, volume.mount_point)));
         let volumes = volumes.collect::<io::Result<Vec<_>>>()?;
         for (source, target) in &volumes {
             plan.disks.extend(disk_mount_point(source));
@@ -347,7 +349,6 @@ impl SandboxDirectory<'_> {
         lower: &[PathBuf],
         target: &str,
     ) -> io::Result<()> {
-        let xattr_option = if is_real_root() { "" } else { ",userxattr" };
         if target.contains(SEPARATORS) {
             let message = format!(
                 "cannot mount `{target}` in a guest: overlayfs paths must not contain `,`, \
@@ -367,12 +368,7 @@ impl SandboxDirectory<'_> {
             fs::create_dir_all(self.directory.join(to))?;
             bind(plan, format!("bind-mount {from}"), &from, to);
         }
-        let below = below.join(":");
-        // A nested overlay's upper directory lies hidden inside its parent's, which requires
-        // `index=off`.
-        let layers = format!(
-            "lowerdir={below},upperdir=files{target},workdir={work},index=off{xattr_option}"
-        );
+        let layers = overlay_options(&below.join(":"), &format!("files{target}"), &work);
         let what = format!("mount an overlay on {target}");
         let to = format!("root{target}");
         mount(plan, what, "overlay", &to, "overlay", libc::MS_NODEV, &layers);
@@ -410,6 +406,12 @@ impl SandboxDirectory<'_> {
         }
         Ok(())
     }
+}
+
+fn overlay_options(lower: &str, upper: &str, work: &str) -> String {
+    let xattr_option = if is_real_root() { "" } else { ",userxattr" };
+    // A nested overlay's upper directory lies hidden inside its parent's, which requires `index=off`.
+    format!("lowerdir={lower},upperdir={upper},workdir={work},index=off{xattr_option}")
 }
 
 /// Fails if a path includes a symlink in one of the shared volumes, which are given by mount point.

@@ -122,3 +122,38 @@ fn edits_during_a_sweep_do_not_affect_it() {
     sweep.wait().unwrap();
     assert_eq!(summary["summary"]["replays"], serde_json::json!({"runs": 4, "diverged": []}));
 }
+
+#[test]
+#[needs(GUESTS, BUSYBOX)]
+fn containers_share_their_changes_to_dependencies_until_a_power_loss() {
+    let project = project("view-shared", &[]);
+    write(&project, "node_modules/large", "");
+    write(&project, "node_modules/old", "original\n");
+    let service = |name: &str, script: &str| {
+        format!(
+            "  {name}: {{image: 'acme/web:1', entrypoint: [sh, -c, 'cd /app; {script}; sleep 99'], \
+             healthcheck: {{disable: true}}, volumes: ['.:/app']}}\n"
+        )
+    };
+    let writer = "[ -e done ] || { sleep 2; echo edited >node_modules/old; rm node_modules/large; \
+                  mv src lib; touch done; sync; sleep 2; echo unsynced >node_modules/new; }";
+    let reader = "while :; do echo sees $(cat node_modules/old) $(ls node_modules) $(ls -d src lib 2>&-); \
+                  sleep 1; done";
+    let compose = format!("services:\n{}{}", service("one", writer), service("two", reader));
+    write(&project, "compose.yaml", &compose.replace('$', "$$"));
+    let scenario = "scenario: s
+system: {compose: compose.yaml, images: [../web.tar], discard_unsynced: all}
+recovery: {quiet: 2s}
+phases: [{phase: a, for: 11s, steps: [{at: 7s, power_off: [one, two], for: 1s}]}]";
+    write(&project, "s.yaml", scenario);
+
+    let text = run(&project, "run s.yaml --logs --check-determinism", 0);
+    let mut seen = Vec::from_iter(text.lines().filter_map(|it| Some(it.split_once("sees ")?.1)));
+    seen.dedup();
+    assert_eq!(
+        seen,
+        ["original large old src", "edited old lib", "edited new old lib", "edited old lib"],
+        "{text}"
+    );
+    assert_eq!(fs::read_to_string(project.join("node_modules/old")).unwrap(), "original\n");
+}

@@ -10,12 +10,12 @@ use std::os::unix::fs::{MetadataExt, chown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::process::{getegid, geteuid};
-use squall_view::{Entry, EntryKind};
+use squall_view::{Entry, EntryKind, Tree};
 
-use super::{SandboxSetup, project, set_mode};
+use super::{SandboxSetup, SharedView, project, set_mode};
 use crate::config::Config;
 use crate::container::is_script;
-use crate::filesystem::{VolumeState, remove_all, volumes};
+use crate::filesystem::{Volume, VolumeState, remove_all, volumes};
 use crate::safe_open::{GuestRoot, set_opaque};
 use crate::settings::GuestUser;
 use crate::snapshot::{copy_directory, copy_file, copy_ownership};
@@ -78,6 +78,7 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
     config.docker_sockets.iter().try_for_each(|path| layer.socket(path))?;
 
     if is_first_start {
+        choose_shared_views(setup)?;
         update_versioned_paths(setup)?;
         if config.container.has_dockerenv {
             layer.write(Path::new("/.dockerenv"), b"", 0o755)?;
@@ -86,6 +87,25 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
         layer.write(Path::new(STARTED_MARKER), b"", 0o600)?;
     }
     initialize_shared_volumes(setup, is_first_start)
+}
+
+/// Decides whether each shared bind mount is an overlay, unless another container has.
+fn choose_shared_views(setup: &SandboxSetup<'_>) -> io::Result<()> {
+    for Volume { mount_point, files, .. } in volumes(setup.host) {
+        if files.view.get().is_none() {
+            let view = match bound_tree(setup.config, &mount_point) {
+                Some(tree) => SharedView::new(tree, &files)?,
+                None => None,
+            };
+            files.view.get_or_init(|| view);
+        }
+    }
+    Ok(())
+}
+
+fn bound_tree<'a>(config: &'a Config, target: &Path) -> Option<&'a Tree> {
+    let tree = config.trees.get(target)?;
+    config.mounts.binds.contains(target).then_some(tree)
 }
 
 /// Populates the shared volumes that have been empty so far. Docker does this when it creates a
@@ -100,7 +120,7 @@ fn initialize_shared_volumes(setup: &SandboxSetup<'_>, is_first_start: bool) -> 
             Some(_) => continue,
         };
 
-        let state = populate_volume(setup.config, &volume.mount_point, &source, initial)?;
+        let state = populate_volume(setup.config, &volume, initial)?;
         states.insert(source, state);
     }
     Ok(())
@@ -112,11 +132,12 @@ fn update_versioned_paths(setup: &SandboxSetup<'_>) -> io::Result<()> {
         let Some(source) = setup.config.mounts.directories.get(&volume.mount_point) else {
             continue;
         };
-        let root = volume.source()?;
-        let state = volume.files.volume_states.lock().get(&root).copied();
-        if state != Some(VolumeState::Initialized) && is_empty(&root)? {
+        let layer = volume.source()?;
+        let state = volume.files.volume_states.lock().get(&layer).copied();
+        if state != Some(VolumeState::Initialized) && is_empty(&layer)? {
             continue;
         }
+        let root = volume.root()?;
 
         let paths = setup
             .config
@@ -192,12 +213,10 @@ pub(super) fn is_mounted_file(config: &Config, path: &Path) -> bool {
 
 /// Populates an empty shared volume from its bind mount or, as Docker does, from the image's files
 /// at its mount point. Keeps the owner and mode if a guest has changed them from `initial`.
-fn populate_volume(
-    config: &Config,
-    target: &Path,
-    volume: &Path,
-    initial: [u32; 3],
-) -> io::Result<VolumeState> {
+fn populate_volume(config: &Config, shared: &Volume, initial: [u32; 3]) -> io::Result<VolumeState> {
+    let target = shared.mount_point.as_path();
+    let volume = &shared.source()?;
+    let has_view = shared.files.view().is_some();
     if !is_empty(volume)? {
         return Ok(VolumeState::Initialized);
     }
@@ -217,8 +236,9 @@ fn populate_volume(
         Some(image) => GuestRoot::new(image)?.real_path(target).ok(),
         None => None,
     };
-    if let Some(tree) = config.trees.get(target).filter(|_| is_bind) {
-        project::write_volume(tree, volume)?;
+    if let Some(tree) = bound_tree(config, target) {
+        let write = if has_view { project::write_upper_layer } else { project::write_volume };
+        write(tree, volume)?;
     } else if let Some(source) = source {
         // A pod's volume and a bind mount without a source hide the image's files.
         if is_bind || !config.covered.iter().any(|path| path == target) {
@@ -240,7 +260,11 @@ fn populate_volume(
     }
 
     let initial = if is_changed { initial } else { ownership(&fs::metadata(volume)?) };
-    Ok(if is_empty(volume)? { VolumeState::Empty(initial) } else { VolumeState::Initialized })
+    Ok(if is_empty(volume)? && !has_view {
+        VolumeState::Empty(initial)
+    } else {
+        VolumeState::Initialized
+    })
 }
 
 fn is_empty(directory: &Path) -> io::Result<bool> {

@@ -1,6 +1,7 @@
 //! Writes the frozen view of a project directory, as the lower layers of an overlay or as the initial
 //! contents of a volume.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::{MetadataExt, lchown, symlink};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -9,6 +10,7 @@ use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, mknodat, ut
 use squall_view::{Entry, EntryKind, Tree};
 
 use crate::filesystem::{GuestFiles, remove_all};
+use crate::safe_open::set_opaque;
 use crate::snapshot::{copy_directory, copy_file};
 use crate::userns::is_real_root;
 
@@ -35,6 +37,7 @@ impl ProjectLayers {
         let frozen = self.disk.directory.join(known.unwrap_or(self.roots.len()).to_string());
         if known.is_none() {
             self.roots.push(tree.root.clone());
+            fs::create_dir(&frozen)?;
             write_layer(tree, &frozen)?;
         }
         if tree.is_complete() {
@@ -65,8 +68,22 @@ pub(super) fn write_volume(tree: &Tree, volume: &Path) -> io::Result<()> {
     frozen_entries(tree).try_for_each(|(path, entry)| set_ownership(&volume.join(path), entry))
 }
 
+/// Writes the frozen entries to the empty directory `volume`, which is the upper layer of an overlay on the tree.
+pub(super) fn write_upper_layer(tree: &Tree, volume: &Path) -> io::Result<()> {
+    write_layer(tree, volume)?;
+
+    let live = tree.entries.iter().filter(|(_, it)| matches!(it.kind, EntryKind::Live));
+    let merged = BTreeSet::from_iter(live.flat_map(|(path, _)| path.ancestors()));
+    for (path, entry) in frozen_entries(tree) {
+        if entry.metadata.is_dir() && !merged.contains(path) {
+            // Only an opaque directory can be renamed. Its contents are the same if the kernel cannot mark it.
+            let _ = set_opaque(&volume.join(path));
+        }
+    }
+    Ok(())
+}
+
 fn write_layer(tree: &Tree, layer: &Path) -> io::Result<()> {
-    fs::create_dir(layer)?;
     create_entries(tree, layer)?;
     frozen_entries(tree).try_for_each(|(path, entry)| {
         let time = Timespec { tv_sec: MODIFIED_S, tv_nsec: 0 };
@@ -86,7 +103,7 @@ fn create_entries(tree: &Tree, root: &Path) -> io::Result<()> {
 }
 
 /// Creates a whiteout for each local entry that is hidden, or newer than the tree.
-fn write_whiteouts(tree: &Tree, layer: &Path) -> io::Result<()> {
+pub(super) fn write_whiteouts(tree: &Tree, layer: &Path) -> io::Result<()> {
     remove_all(layer)?;
     fs::create_dir(layer)?;
     for (directory, _) in frozen_entries(tree).filter(|(_, entry)| entry.metadata.is_dir()) {
