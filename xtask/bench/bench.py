@@ -5,11 +5,12 @@
 #     cargo xtask bench --baseline OLD_BINARY    interleaved with another build, with the ratio of the medians
 #     cargo xtask bench ring-100 --seeds 1       one workload
 #     cargo xtask bench --scaling                cost by hosts, requests and virtual time
+#     cargo xtask bench --commands [PROJECT]     each command and the library at two sizes, with peak memory
 #     cargo xtask bench etcd-6s --seeds 20 --without-preemption     interleaved with runs that disable preemption
 #     cargo xtask bench --shadow BINARY          interleaved with Shadow
 #     cargo xtask bench jdk --write DIR          writes the project to DIR/jdk, for profiling
 #
-# Needs perf, cc, javac, nginx, ab and etcd. `shop` also needs the programs of examples/backend/guests, and the Git history.
+# Needs perf, cc, curl, javac, nginx, ab and etcd. `shop` also needs the programs of examples/backend/guests, and the Git history.
 
 import argparse
 import copy
@@ -22,6 +23,7 @@ import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+import commands  # noqa: E402
 import shadow  # noqa: E402
 from workloads import SCALING, TABLE  # noqa: E402
 
@@ -35,12 +37,19 @@ def main():
     parser.add_argument("--squall", default=os.environ.get("SQUALL"), help="the binary to measure. Default: $SQUALL")
     parser.add_argument("--seeds", type=int, default=5)
     parser.add_argument("--scaling", action="store_true")
+    parser.add_argument("--commands", action="store_true")
     parser.add_argument("--write", type=Path, metavar="DIR")
     reference = parser.add_mutually_exclusive_group()
     reference.add_argument("--baseline", metavar="BINARY")
     reference.add_argument("--without-preemption", action="store_true")
     reference.add_argument("--shadow", metavar="BINARY")
     args = parser.parse_args()
+    if not args.squall and not args.write:
+        parser.error("set SQUALL or pass --squall")
+    if args.commands:
+        if args.scaling or args.write or args.without_preemption or args.shadow:
+            parser.error("--commands accepts only --squall and --baseline")
+        return commands.main(args.workloads, args.squall, args.baseline)
     known = TABLE | SCALING
     names = args.workloads or list(SCALING if args.scaling else TABLE)
     if args.shadow and "shop" in names:
@@ -48,8 +57,6 @@ def main():
         names = [name for name in names if name != "shop"]
     if unknown := [name for name in names if name not in known]:
         parser.error(f"unknown workload {unknown[0]}; expected one of {', '.join(known)}")
-    if not args.squall and not args.write:
-        parser.error("set SQUALL or pass --squall")
 
     with tempfile.TemporaryDirectory() as temporary:
         for name in names:

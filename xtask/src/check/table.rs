@@ -51,6 +51,22 @@ pub(super) const CHECKS: &[Check] = &[
         command: "cargo fmt --all --check",
     },
     Check {
+        name: "scripts",
+        summary: "Ruff, mypy and ShellCheck accept the scripts that are listed here",
+        tier: Tier::Push,
+        needs: &[&[PYTHON, Debian("shellcheck", "shellcheck"), VENV]],
+        timeout: Duration::from_mins(5),
+        // Add each new script. Those of tests need no type annotations.
+        command: r#"
+            /usr/bin/python3 -m venv target/checks/linters
+            target/checks/linters/bin/pip install --quiet 'ruff==0.17.*' 'mypy==2.5.*'
+            PATH=$PATH:$PWD/target/checks/linters/bin
+            typed=(xtask/bench/{commands,service}.py examples/own-checks/grpc)
+            ruff check --no-cache "${typed[@]}" sim/cli/tests/it/shortcuts
+            mypy --disallow-untyped-defs --ignore-missing-imports --cache-dir target/checks/mypy "${typed[@]}"
+            shellcheck examples/own-checks/*/*.sh sim/cli/tests/it/images/engine.sh"#,
+    },
+    Check {
         name: "test",
         summary: "The README's test command, with every program that a test uses",
         tier: Tier::Push,
