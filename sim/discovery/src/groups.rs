@@ -6,6 +6,7 @@ use squall_scenario::file::{ExperimentGroup, ScenarioPhase};
 
 use crate::experiment::ExperimentPlanner;
 use crate::services::NAMED_MAX;
+use crate::software;
 use crate::targets::Target;
 
 /// The beginnings of the names of the experiments that can be combined. The label of a replica follows.
@@ -21,6 +22,13 @@ impl ExperimentPlanner<'_> {
             return Vec::new();
         }
 
+        let well_known = software::datastores(self.plan);
+        let keeps_writes = |Target { unit, .. }: &Target<'_>| {
+            self.is_datastore(unit)
+                && (well_known.contains(&unit.name)
+                    || !self.found.datastores[&unit.name].is_empty())
+        };
+
         let mut all = Vec::new();
         for kind in [KILL, POWER_LOSS, REPLACE] {
             let name = |target: &Target<'_>| format!("{kind} {}", target.first().label);
@@ -31,6 +39,8 @@ impl ExperimentPlanner<'_> {
             };
             let mut targets = self.targets();
             targets.retain(|it| it.roles.is_none() && position(it).is_some());
+            // A write must reach a datastore that is down, and not fail earlier at another member of the group.
+            targets.retain(|it| kind != KILL || !keeps_writes(it));
             targets.sort_by_key(position);
 
             for group in self.independent_groups(targets).iter().filter(|it| it.len() > 1) {

@@ -87,7 +87,9 @@ impl GuestDisk {
         for tree in unused {
             let Some(files) = tree.files.upgrade() else { continue };
             files.apply_pending_faults()?;
-            files.view().inspect(|view| view.unmount());
+            if let (FileDamage::Wipe, Some(view)) = (damage, files.view()) {
+                view.wipe();
+            }
             roots.push((tree.mount_point.clone(), files.ensure_dir(&tree.subdirectory)?));
             stores.push(files);
         }

@@ -157,7 +157,7 @@ impl GuestFiles {
     }
 
     pub(crate) fn view(&self) -> Option<&SharedView> {
-        self.view.get()?.as_ref()
+        self.view.get()?.as_ref().filter(|view| !view.is_wiped())
     }
 
     /// Sets the capacity. Without a dedicated tmpfs, the local file system's capacity applies.

@@ -23,7 +23,7 @@ use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
 use crate::{Executor, Stop, SweepScenario};
 use runs::PooledRuns;
 pub use schedule::Schedule;
-use search::{Job, Run, Search};
+use search::{FailedGroups, Job, Search};
 
 #[derive(Clone, Copy)]
 pub struct ExperimentSettings<'a> {
@@ -164,12 +164,16 @@ pub fn run(
     ExperimentResults { set, findings, series, errors, stop, platform_error }
 }
 
-/// Describes the failure of a group whose members pass, which is not a finding.
-fn group_notes(run: &Run, source: &SweepScenario, settings: ExperimentSettings<'_>) -> [String; 2] {
-    let ran = run.record.summary.experiment_names();
-    let name = ran.last().cloned().unwrap_or_default();
-    let replay = Job::Series(ran, settings.seed).replay(source, settings).command("run");
-    [format!("`{name}` fails, but each of its faults passes alone"), format!("  {replay}")]
+/// Describes a failure that needs simultaneous faults, which is not a finding.
+fn group_notes(
+    FailedGroups { names, run }: &FailedGroups,
+    source: &SweepScenario,
+    settings: ExperimentSettings<'_>,
+) -> [String; 2] {
+    let job = Job::Series(run.record.summary.experiment_names(), settings.seed);
+    let names = names.join("` or `");
+    let replay = job.replay(source, settings).command("run");
+    [format!("`{names}` fails, but each of its faults passes alone"), format!("  {replay}")]
 }
 
 fn add_new(all: &mut Vec<String>, mut more: Vec<String>) {

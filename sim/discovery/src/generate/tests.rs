@@ -129,9 +129,9 @@ fn independent_services_are_killed_together_and_can_be_selected_alone() {
     let head = HEAD.replace("compose.yaml", "checked.yaml");
     let scenario = generated(&plan(&head), &probes(WRITES), SIMULATION);
     let names = Vec::from_iter(scenario.groups().into_iter().map(|it| it.name));
-    assert_eq!(names, ["kill db, cache", "kill api, worker"]);
+    assert_eq!(names, ["kill api, worker"], "the datastore `db` is killed alone");
 
-    for (name, step) in [("kill db, cache", "kill: [db, cache]"), ("kill db", "kill: db")] {
+    for (name, step) in [("kill api, worker", "kill: [api, worker]"), ("kill api", "kill: api")] {
         let mut selected = scenario.clone();
         selected.select_experiments(&[name.to_owned()]);
         assert_eq!(selected.experiments(), [name]);

@@ -4,15 +4,19 @@
 //! keeps one overlay coherent, but not two with the same upper layer, so the simulation thread mounts it for all guests.
 
 use std::ffi::CString;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, io};
 
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, unmount};
+use rustix::process::{getegid, geteuid};
 use squall_host::Mutex;
-use squall_view::Tree;
+use squall_view::{EntryKind, Tree};
 
 use super::{overlay_options, project};
 use crate::filesystem::{GuestFiles, has_private_mounts};
+use crate::userns::is_real_root;
 
 /// Where the layers are while the overlay is being mounted. Guests see these paths, so they must not vary.
 const LAYERS: [&str; 3] = ["/dev/shm/volume", "/dev/shm/whiteouts", "/dev/shm/project"];
@@ -22,12 +26,13 @@ pub(crate) struct SharedView {
     layers: [PathBuf; 3],
     mount_point: PathBuf,
     is_mounted: Mutex<bool>,
+    is_wiped: AtomicBool,
 }
 
 impl SharedView {
-    /// Returns `None` if `tree` must be copied, because all of it is in memory or this thread cannot mount.
+    /// Returns `None` if `tree` must be copied, because all of it is in memory, or an overlay cannot show it.
     pub(super) fn new(tree: &Tree, volume: &GuestFiles) -> io::Result<Option<Self>> {
-        if tree.is_complete() || !has_private_mounts() {
+        if tree.is_complete() || !has_private_mounts() || !can_be_lower_layer(tree) {
             return Ok(None);
         }
         let whiteouts = volume.directory.join("whiteouts");
@@ -37,7 +42,12 @@ impl SharedView {
         let mount_point = volume.directory.with_extension("view");
         fs::create_dir_all(&mount_point)?;
         let layers = [volume.directory.clone(), whiteouts, tree.root.clone()];
-        Ok(Some(Self { layers, mount_point, is_mounted: Mutex::new(false) }))
+        Ok(Some(Self {
+            layers,
+            mount_point,
+            is_mounted: Mutex::new(false),
+            is_wiped: false.into(),
+        }))
     }
 
     /// Mounts the overlay unless it is mounted, and returns its path. `subdirectory` is the upper layer in the volume.
@@ -72,6 +82,16 @@ impl SharedView {
         Ok(&self.mount_point)
     }
 
+    /// Removes the project's files. Guests then use the volume itself.
+    pub(crate) fn wipe(&self) {
+        self.unmount();
+        self.is_wiped.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_wiped(&self) -> bool {
+        self.is_wiped.load(Ordering::Relaxed)
+    }
+
     /// Must precede a direct change of the upper layer, which a mounted overlay would not notice.
     pub(crate) fn unmount(&self) {
         if std::mem::take(&mut *self.is_mounted.lock()) {
@@ -84,4 +104,31 @@ impl Drop for SharedView {
     fn drop(&mut self) {
         self.unmount();
     }
+}
+
+/// An overlay does not cross mount points. In a user namespace, it cannot change the files of other users.
+fn can_be_lower_layer(tree: &Tree) -> bool {
+    let device = tree.entries.values().next().map(|root| root.metadata.dev());
+    let mut live = tree.entries.iter().filter(|(_, it)| matches!(it.kind, EntryKind::Live));
+    live.all(|(path, entry)| {
+        Some(entry.metadata.dev()) == device
+            && (is_real_root() || is_own(&tree.local_path(path)).unwrap_or(false))
+    })
+}
+
+/// Returns true if a file, or a directory and all its contents, belong to the current user and group.
+fn is_own(path: &Path) -> io::Result<bool> {
+    let mut pending = vec![(path.to_owned(), path.symlink_metadata()?)];
+    while let Some((path, metadata)) = pending.pop() {
+        if (metadata.uid(), metadata.gid()) != (geteuid().as_raw(), getegid().as_raw()) {
+            return Ok(false);
+        }
+        if metadata.is_dir() {
+            for entry in fs::read_dir(path)? {
+                let entry = entry?;
+                pending.push((entry.path(), entry.metadata()?));
+            }
+        }
+    }
+    Ok(true)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use squall_finding::FindingId;
 use squall_host::launch::chain;
-use squall_record::{Experiment, Replay, RunRecord, Selection};
+use squall_record::{Experiment, Replay, RunRecord, Selection, Verdict};
 use squall_runner::RunOptions;
 use squall_testbed::child::{Progress, Reporter};
 use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
@@ -136,6 +136,9 @@ impl Runs for PooledRuns<'_> {
         if !self.experiments.iter().any(is_same) {
             self.executor.frontend.show_status(None);
             (self.on_result)(&experiment, is_repeated);
+            // An experiment that has passed can fail when it is repeated.
+            self.experiments
+                .retain(|it| it.name != experiment.name || it.verdict != Verdict::Passed);
             self.experiments.push(experiment);
         }
     }

@@ -74,8 +74,14 @@ pub(super) trait Runs {
 pub(super) struct Search {
     pub(super) series: Vec<Run>,
     pub(super) failures: Vec<Failure>,
-    /// The groups that have failed, although each of their members passes.
-    pub(super) failed_groups: Vec<Run>,
+    /// The failures that no member of their groups has.
+    pub(super) failed_groups: Vec<FailedGroups>,
+}
+
+/// A run that has failed in a group, or after some.
+pub(super) struct FailedGroups {
+    pub(super) names: Vec<String>,
+    pub(super) run: Run,
 }
 
 /// A series that has not ended yet.
@@ -131,75 +137,93 @@ impl Search {
                 RunEvent::Ended(run) => run,
             };
 
-            let OpenSeries { mut names, passed } = open.remove(0);
+            let OpenSeries { names, passed } = open.remove(0);
             let Some(run) = run.map(|run| *run) else { continue };
-            let summary = &run.record.summary;
-            if let Some(group) =
-                summary.experiments.get(passed).and_then(|it| schedule.group(&it.name))
+            let ran = run.record.summary.experiment_names();
+            let is_group = |name: &String| schedule.group(name).is_some();
+            let is_repeated = self.is_repeated(&run);
+            let id = run.id.clone().filter(|_| !is_repeated);
+            let mut failure = id.map(|id| Failure { run: run.clone(), id, passed_attempts: 0 });
+
+            // A failure after a group counts only if a single fault causes it too.
+            let mut suspects = Vec::from_iter(ran.get(passed).filter(|it| is_group(it)).cloned());
+            let follows_group = ran.iter().any(is_group);
+            if let Some(failure) = failure.as_mut().filter(|_| follows_group && suspects.is_empty())
+                && !failure.reproduce(runs, schedule, &jobs(&open))?
             {
-                // The whole series is repeated, because an earlier experiment may be the cause.
-                names.splice(passed..=passed, group.members.clone());
-                open.push(begin(names));
-                failed_groups.push(run);
+                suspects.extend(ran.iter().filter(|it| is_group(it)).cloned());
+            }
+            if !suspects.is_empty() {
+                // The whole series is repeated, because any earlier experiment may be the cause.
+                let (groups, mut next): (Vec<_>, Vec<_>) =
+                    names.into_iter().partition(|name| suspects.contains(name));
+                next.extend(groups.iter().flat_map(|name| schedule.members(name)));
+                open.push(begin(next));
+                failed_groups.extend(failure.map(|_| FailedGroups { names: suspects, run }));
                 continue;
             }
 
+            let summary = &run.record.summary;
             let undecided = summary.experiments.iter().filter(|it| is_undecided(it));
             let mut next = Vec::from_iter(undecided.flat_map(|it| schedule.members(&it.name)));
             next.extend_from_slice(rest(&names, &run.record));
             if !next.is_empty() {
                 open.push(begin(next));
             }
-            let is_repeated = self.is_repeated(&run);
             for result in results(summary).filter(|it| !is_undecided(it)) {
                 runs.report(result, is_repeated);
             }
-            self.series.push(run.clone());
+            self.series.push(run);
 
-            let Some(id) = run.id.clone().filter(|_| !is_repeated) else { continue };
+            let Some(mut failure) = failure else { continue };
             if !keeps_going {
                 open.clear();
             }
-            let mut failure = Failure { run, id, passed_attempts: 0 };
-            let reproduced = failure.reproduce(runs, schedule, &jobs(&open));
+            let reproduced = if follows_group {
+                Ok(true)
+            } else {
+                failure.reproduce(runs, schedule, &jobs(&open))
+            };
             self.failures.push(failure);
             reproduced?;
         }
 
-        for run in failed_groups {
+        for groups in failed_groups {
             if keeps_going || self.failures.is_empty() {
-                self.retry_members(runs, schedule, run)?;
+                self.retry_members(runs, schedule, groups, seed)?;
             }
         }
         Ok(())
     }
 
-    /// Gives each member of a failed group a second seed, unless one has already failed in the same way. The
-    /// group may have hit a short window that its members have missed.
+    /// Gives the members of failed groups a second seed, unless their failure has been explained. The groups may
+    /// have hit a short window that their members have missed.
     fn retry_members(
         &mut self,
         runs: &mut impl Runs,
         schedule: &Schedule,
-        group: Run,
+        groups: FailedGroups,
+        seed: u64,
     ) -> Result<(), Stop> {
-        let summary = &group.record.summary;
-        let (Job::Series(_, seed), Some(id), Some(last)) =
-            (&group.job, &group.id, summary.experiments.last())
-        else {
-            return Ok(());
+        let members = Vec::from_iter(groups.names.iter().flat_map(|name| schedule.members(name)));
+        let explains = |failure: &Failure| {
+            groups.run.id.as_ref().is_some_and(|id| failure.id.signature.matches(&id.signature))
         };
-        if self.failures.iter().any(|it| it.id.signature.matches(&id.signature)) {
+        let mut results_so_far = self.series.iter().flat_map(|it| &it.record.summary.experiments);
+        if self.failures.iter().any(explains)
+            || results_so_far.any(|it| it.verdict != Verdict::Passed && members.contains(&it.name))
+        {
             return Ok(());
         }
 
-        for member in schedule.members(&last.name) {
-            if let Some(failure) = try_alone(runs, (member, *seed, 1), id, &[])? {
+        for member in members {
+            if let Some(failure) = try_alone(runs, (member, seed, 1), &[])? {
                 results(&failure.run.record.summary).for_each(|it| runs.report(it, false));
                 self.failures.push(failure);
                 return Ok(());
             }
         }
-        self.failed_groups.push(group);
+        self.failed_groups.push(groups);
         Ok(())
     }
 
@@ -213,49 +237,46 @@ impl Search {
 impl Failure {
     /// If several experiments have run, tries each alone, in order. The one that failed comes first, and gets a
     /// second seed, because its fault may have to hit a short window.
+    /// Returns true if one has the same failure.
     fn reproduce(
         &mut self,
         runs: &mut impl Runs,
         schedule: &Schedule,
         later: &[Job],
-    ) -> Result<(), Stop> {
-        let Job::Series(_, seed) = self.run.job else { return Ok(()) };
-        let mut attempts = Vec::new();
+    ) -> Result<bool, Stop> {
+        let Job::Series(_, seed) = self.run.job else { return Ok(false) };
         let mut ran = self.run.record.summary.experiments.clone();
-        ran.sort_by_key(|it| it.verdict != Verdict::Failed);
-        for experiment in &ran {
-            let seeds = 0..=u32::from(experiment.verdict == Verdict::Failed);
-            let members = schedule.members(&experiment.name);
-            attempts.extend(
-                seeds.flat_map(|passed| members.iter().map(move |it| (it.clone(), seed, passed))),
-            );
-        }
-        if attempts.iter().all(|(name, ..)| *name == ran[0].name) {
-            return Ok(());
+        if matches!(&ran[..], [only] if schedule.group(&only.name).is_none()) {
+            return Ok(true);
         }
 
-        for attempt in attempts {
-            if let Some(failure) = try_alone(runs, attempt, &self.id, later)? {
-                *self = failure;
-                break;
+        ran.sort_by_key(|it| it.verdict != Verdict::Failed);
+        for experiment in ran {
+            for passed_attempts in 0..=u32::from(experiment.verdict == Verdict::Failed) {
+                for name in schedule.members(&experiment.name) {
+                    let alone = try_alone(runs, (name, seed, passed_attempts), later)?;
+                    if let Some(same) =
+                        alone.filter(|it| it.id.signature.matches(&self.id.signature))
+                    {
+                        *self = same;
+                        return Ok(true);
+                    }
+                }
             }
         }
-        Ok(())
+        Ok(false)
     }
 }
 
-/// Runs one experiment, with the seed that follows those of its `passed_attempts`. Returns its failure, if that has
-/// the signature of `expected`.
+/// Runs one experiment, with the seed that follows those of its `passed_attempts`, and returns its failure.
 fn try_alone(
     runs: &mut impl Runs,
     (name, first_seed, passed_attempts): (String, u64, u32),
-    expected: &FindingId,
     later: &[Job],
 ) -> Result<Option<Failure>, Stop> {
     let job = Job::Series(vec![name], first_seed.wrapping_add(passed_attempts.into()));
     let Some(run) = runs.get(&job, later)? else { return Ok(None) };
-    let id = run.id.clone().filter(|it| it.signature.matches(&expected.signature));
-    Ok(id.map(|id| Failure { run, id, passed_attempts }))
+    Ok(run.id.clone().map(|id| Failure { run, id, passed_attempts }))
 }
 
 /// Returns the experiments that a series did not reach. A failure that precedes the first would recur.
