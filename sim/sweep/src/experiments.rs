@@ -158,8 +158,9 @@ pub fn run(
         add_new(&mut set.verdict_notes, summary.verdict_notes());
         add_new(&mut set.nondeterminism, summary.nondeterminism.clone());
     }
-    let notes = search.failed_groups.iter().flat_map(|it| group_notes(it, source, settings));
-    set.verdict_notes.extend(notes);
+    for groups in search.failed_groups.iter().filter(|_| verdict == Verdict::Passed) {
+        add_new(&mut set.verdict_notes, group_notes(groups, source, settings).into());
+    }
     set.scope.verified.take_if(|_| verdict != Verdict::Passed);
     ExperimentResults { set, findings, series, errors, stop, platform_error }
 }

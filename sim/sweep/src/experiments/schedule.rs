@@ -14,7 +14,7 @@ const SERIES_MAX: usize = 24;
 const SERIES_MIN: usize = 4;
 
 /// Below the first cost of a start, four series can run at once. From the second, one does.
-const CHEAP_START: Duration = Duration::from_millis(250);
+const CHEAP_START: Duration = Duration::from_millis(50);
 const EXPENSIVE_START: Duration = Duration::from_secs(10);
 
 /// The runs with which a search begins.

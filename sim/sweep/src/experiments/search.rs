@@ -74,7 +74,7 @@ pub(super) trait Runs {
 pub(super) struct Search {
     pub(super) series: Vec<Run>,
     pub(super) failures: Vec<Failure>,
-    /// The failures that no member of their groups has.
+    /// The failures that no single experiment has.
     pub(super) failed_groups: Vec<FailedGroups>,
 }
 
@@ -121,7 +121,6 @@ impl Search {
         // The restart of a container repairs what the other faults of the group have broken in it.
         let is_undecided =
             |it: &Experiment| schedule.group(&it.name).is_some() && !it.exits.is_empty();
-        let mut failed_groups = Vec::new();
 
         while !open.is_empty() {
             open.sort_by_key(|it| schedule.position(it.current()));
@@ -145,35 +144,44 @@ impl Search {
             let id = run.id.clone().filter(|_| !is_repeated);
             let mut failure = id.map(|id| Failure { run: run.clone(), id, passed_attempts: 0 });
 
-            // A failure after a group counts only if a single fault causes it too.
-            let mut suspects = Vec::from_iter(ran.get(passed).filter(|it| is_group(it)).cloned());
+            // A failure in a group or after one counts only if a single experiment has it too.
             let follows_group = ran.iter().any(is_group);
-            if let Some(failure) = failure.as_mut().filter(|_| follows_group && suspects.is_empty())
-                && !failure.reproduce(runs, schedule, &jobs(&open))?
-            {
-                suspects.extend(ran.iter().filter(|it| is_group(it)).cloned());
+            let mut is_reproduced = false;
+            if let Some(failure) = failure.as_mut().filter(|_| follows_group) {
+                is_reproduced = failure.reproduce(runs, schedule, &jobs(&open))?;
             }
-            if !suspects.is_empty() {
-                // The whole series is repeated, because any earlier experiment may be the cause.
-                let (groups, mut next): (Vec<_>, Vec<_>) =
-                    names.into_iter().partition(|name| suspects.contains(name));
-                next.extend(groups.iter().flat_map(|name| schedule.members(name)));
-                open.push(begin(next));
-                failed_groups.extend(failure.map(|_| FailedGroups { names: suspects, run }));
-                continue;
-            }
+            let suspects = match ran.get(passed).filter(|name| is_group(name)) {
+                Some(group) => vec![group.clone()],
+                None if failure.is_none() || is_reproduced => Vec::new(),
+                None => ran.iter().filter(|name| is_group(name)).cloned().collect(),
+            };
 
             let summary = &run.record.summary;
-            let undecided = summary.experiments.iter().filter(|it| is_undecided(it));
-            let mut next = Vec::from_iter(undecided.flat_map(|it| schedule.members(&it.name)));
-            next.extend_from_slice(rest(&names, &run.record));
+            let mut next = Vec::new();
+            if suspects.is_empty() {
+                let undecided = summary.experiments.iter().filter(|it| is_undecided(it));
+                next.extend(undecided.flat_map(|it| schedule.members(&it.name)));
+                next.extend_from_slice(rest(&names, &run.record));
+                for result in results(summary).filter(|it| !is_undecided(it)) {
+                    runs.report(result, is_repeated);
+                }
+                self.series.push(run);
+            } else {
+                // The whole series is repeated, because any earlier experiment may be the cause.
+                next.extend(names.into_iter().filter(|name| !suspects.contains(name)));
+                next.extend(suspects.iter().flat_map(|name| schedule.members(name)));
+                if let Some(alone) = failure.as_ref().filter(|_| is_reproduced) {
+                    let summary = &alone.run.record.summary;
+                    next.retain(|name| !summary.experiment_names().contains(name));
+                    results(summary).for_each(|result| runs.report(result, false));
+                    self.series.push(run);
+                } else if failure.take().is_some() {
+                    self.failed_groups.push(FailedGroups { names: suspects, run });
+                }
+            }
             if !next.is_empty() {
                 open.push(begin(next));
             }
-            for result in results(summary).filter(|it| !is_undecided(it)) {
-                runs.report(result, is_repeated);
-            }
-            self.series.push(run);
 
             let Some(mut failure) = failure else { continue };
             if !keeps_going {
@@ -187,43 +195,6 @@ impl Search {
             self.failures.push(failure);
             reproduced?;
         }
-
-        for groups in failed_groups {
-            if keeps_going || self.failures.is_empty() {
-                self.retry_members(runs, schedule, groups, seed)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Gives the members of failed groups a second seed, unless their failure has been explained. The groups may
-    /// have hit a short window that their members have missed.
-    fn retry_members(
-        &mut self,
-        runs: &mut impl Runs,
-        schedule: &Schedule,
-        groups: FailedGroups,
-        seed: u64,
-    ) -> Result<(), Stop> {
-        let members = Vec::from_iter(groups.names.iter().flat_map(|name| schedule.members(name)));
-        let explains = |failure: &Failure| {
-            groups.run.id.as_ref().is_some_and(|id| failure.id.signature.matches(&id.signature))
-        };
-        let mut results_so_far = self.series.iter().flat_map(|it| &it.record.summary.experiments);
-        if self.failures.iter().any(explains)
-            || results_so_far.any(|it| it.verdict != Verdict::Passed && members.contains(&it.name))
-        {
-            return Ok(());
-        }
-
-        for member in members {
-            if let Some(failure) = try_alone(runs, (member, seed, 1), &[])? {
-                results(&failure.run.record.summary).for_each(|it| runs.report(it, false));
-                self.failures.push(failure);
-                return Ok(());
-            }
-        }
-        self.failed_groups.push(groups);
         Ok(())
     }
 
@@ -253,12 +224,17 @@ impl Failure {
         ran.sort_by_key(|it| it.verdict != Verdict::Failed);
         for experiment in ran {
             for passed_attempts in 0..=u32::from(experiment.verdict == Verdict::Failed) {
-                for name in schedule.members(&experiment.name) {
-                    let alone = try_alone(runs, (name, seed, passed_attempts), later)?;
-                    if let Some(same) =
-                        alone.filter(|it| it.id.signature.matches(&self.id.signature))
+                let seed = seed.wrapping_add(passed_attempts.into());
+                let members = schedule.members(&experiment.name).into_iter();
+                let jobs = Vec::from_iter(members.map(|name| Job::Series(vec![name], seed)));
+                for (index, job) in jobs.iter().enumerate() {
+                    let Some(run) = runs.get(job, &[&jobs[index + 1..], later].concat())? else {
+                        continue;
+                    };
+                    if let Some(id) =
+                        run.id.clone().filter(|it| it.signature.matches(&self.id.signature))
                     {
-                        *self = same;
+                        *self = Self { run, id, passed_attempts };
                         return Ok(true);
                     }
                 }
@@ -266,17 +242,6 @@ impl Failure {
         }
         Ok(false)
     }
-}
-
-/// Runs one experiment, with the seed that follows those of its `passed_attempts`, and returns its failure.
-fn try_alone(
-    runs: &mut impl Runs,
-    (name, first_seed, passed_attempts): (String, u64, u32),
-    later: &[Job],
-) -> Result<Option<Failure>, Stop> {
-    let job = Job::Series(vec![name], first_seed.wrapping_add(passed_attempts.into()));
-    let Some(run) = runs.get(&job, later)? else { return Ok(None) };
-    Ok(run.id.clone().map(|id| Failure { run, id, passed_attempts }))
 }
 
 /// Returns the experiments that a series did not reach. A failure that precedes the first would recur.

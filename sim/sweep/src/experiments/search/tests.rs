@@ -137,14 +137,14 @@ fn members_decide_unless_their_group_passes() {
     let has_y = |ran: &[String]| has(ran, "xy") || has(ran, "y");
 
     assert_eq!(check(never, never), ("first xy last".into(), None, 0));
-    assert_eq!(check(&|ran, _| has_y(ran).then_some("a"), never), ("first x y".into(), y(1), 0));
+    assert_eq!(check(&|ran, _| has_y(ran).then_some("a"), never), ("first y".into(), y(1), 0));
     assert_eq!(check(never, &|ran, _| has_y(ran).then_some("a")).1, y(1));
     let both: System<'_> = &|ran, _| has(ran, "xy").then_some("a");
     assert_eq!(check(both, never), ("first x y last".into(), None, 1));
     assert_eq!(check(never, both), ("first xy last x y".into(), None, 1));
     let rare: System<'_> =
         &|ran, seed| (has(ran, "xy") || (has_y(ran) && seed == 2)).then_some("a");
-    assert_eq!(check(rare, never), ("first x y last".into(), y(2), 0));
+    assert_eq!(check(rare, never), ("first y".into(), y(2), 0));
 }
 
 proptest! {
