@@ -102,7 +102,7 @@ def manifests(directory: Path, scale: int, release: str) -> None:
         objects.append({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": port})
 
     directory.mkdir(exist_ok=True)
-    (directory / "app.yaml").write_text("\n---\n".join(json.dumps(it, indent=1) for it in objects))
+    (directory / "app.yaml").write_text(f"apiVersion: v1\nkind: List\nitems: {json.dumps(objects)}\n")
     (directory / "example.curl").write_text(REQUESTS)
 
 
@@ -131,9 +131,9 @@ def shared_mount(directory: Path, scale: int) -> list[Command]:
     """Two containers mount a project with 5,000 × `scale` files in `node_modules`, and a tenth of that in `src`."""
     for top, count in (("node_modules", 5_000 * scale), ("src", 500 * scale)):
         for number in range(count):
-            folder = directory / top / f"package{number // 20}"
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / f"file{number}.js").write_text(f"exports.a = {number};\n" * 200)
+            package = directory / top / f"package{number // 20}"
+            package.mkdir(parents=True, exist_ok=True)
+            (package / f"file{number}.js").write_text(f"exports.a = {number};\n" * 200)
     service = {"image": "bench/idle", "command": "sleep infinity", "volumes": [".:/app"], "init": True}
     write_json(directory / "compose.yaml", {"services": {"api": service, "worker": service}})
     phases = [{"phase": "run", "for": "3s", "steps": [{"at": "1s", "kill": "api", "for": "1s"}]}]

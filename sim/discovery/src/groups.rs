@@ -29,6 +29,11 @@ impl ExperimentPlanner<'_> {
                     || !self.found.datastores[&unit.name].is_empty())
         };
 
+        // Nothing is known about the dependencies of a service that had no traffic.
+        let has_calls = |Target { unit, .. }: &Target<'_>| {
+            self.found.calls.iter().any(|(caller, callee)| [caller, callee].contains(&&unit.name))
+        };
+
         let mut all = Vec::new();
         for kind in [KILL, POWER_LOSS, REPLACE] {
             let name = |target: &Target<'_>| format!("{kind} {}", target.first().label);
@@ -38,7 +43,7 @@ impl ExperimentPlanner<'_> {
                     .position(|it| *it.name == name(target) && !it.has_lasting_effect())
             };
             let mut targets = self.targets();
-            targets.retain(|it| it.roles.is_none() && position(it).is_some());
+            targets.retain(|it| it.roles.is_none() && has_calls(it) && position(it).is_some());
             // A write must reach a datastore that is down, and not fail earlier at another member of the group.
             targets.retain(|it| kind != KILL || !keeps_writes(it));
             targets.sort_by_key(position);

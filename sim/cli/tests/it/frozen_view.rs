@@ -132,7 +132,7 @@ fn containers_share_their_changes_to_dependencies_until_a_power_loss() {
     let service = |name: &str, script: &str| {
         format!(
             "  {name}: {{image: 'acme/web:1', entrypoint: [sh, -c, 'cd /app; {script}; sleep 99'], \
-             healthcheck: {{disable: true}}, volumes: ['.:/app']}}\n"
+             user: root, healthcheck: {{disable: true}}, volumes: ['.:/app']}}\n"
         )
     };
     let writer = "[ -e done ] || { sleep 2; echo edited >node_modules/old; rm node_modules/large; \

@@ -51,9 +51,9 @@ fn failure_that_needs_simultaneous_faults_is_a_note() {
 }
 
 #[test]
-#[needs(GUESTS, PYTHON)]
+#[needs(GUESTS, PYTHON, CURL)]
 fn health_check_of_a_caller_continues_during_an_outage() {
-    let check = "exec 3<>/dev/tcp/127.0.0.1/8000; echo GET /health HTTP/1.0 >&3; read <&3";
+    let check = "curl -fs localhost:8000/health";
     run(&project("health-leak", Some(check)), "run . --experiment 'a, b down for 4 min'", 1);
 }
 
@@ -83,7 +83,7 @@ phases:
       - {at: 1s, exec: {service: api, command: [bash, -c, 'echo $((EPOCHSECONDS + 28)) >/tmp/t']}}
 ";
     let quiet_s = |name: &str, then: &str, experiments: &str, status| {
-        let check = format!("read t </tmp/t && ((EPOCHSECONDS >= t)) || exit 0; {then}");
+        let check = format!("read t </tmp/t && [ $$EPOCHSECONDS -ge $$t ] || exit 0; {then}");
         let project = project(name, Some(&check));
         write(&project, "s.yaml", scenario);
         run(&project, &format!("run s.yaml {experiments} --record r.json"), status);

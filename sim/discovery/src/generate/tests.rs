@@ -127,7 +127,14 @@ fn known_writes_get_the_experiments_of_their_datastore_first() {
 #[test]
 fn independent_services_are_killed_together_and_can_be_selected_alone() {
     let head = HEAD.replace("compose.yaml", "checked.yaml");
-    let scenario = generated(&plan(&head), &probes(WRITES), SIMULATION);
+    assert_eq!(generated(&plan(&head), &probes(WRITES), SIMULATION).groups(), []);
+    let calls = r#"[["api", "db"], ["api", "cache"], ["worker", "cache"]]"#;
+    let [writes, command] = [WRITES, COMMAND].map(|saved| {
+        let mut probes = probes(saved);
+        probes.discovery.as_mut().unwrap().calls = serde_json::from_str(calls).unwrap();
+        probes
+    });
+    let scenario = generated(&plan(&head), &writes, SIMULATION);
     let names = Vec::from_iter(scenario.groups().into_iter().map(|it| it.name));
     assert_eq!(names, ["kill api, worker"], "the datastore `db` is killed alone");
 
@@ -138,9 +145,9 @@ fn independent_services_are_killed_together_and_can_be_selected_alone() {
         assert!(write(&selected, "").contains(step), "{}", write(&selected, ""));
     }
 
-    assert_eq!(generated(&plan(&head), &probes(WRITES), REAL).groups(), []);
+    assert_eq!(generated(&plan(&head), &writes, REAL).groups(), []);
     let with_command = plan(&format!("{head}workload: {{service: api, command: pytest}}"));
-    assert_eq!(generated(&with_command, &probes(COMMAND), SIMULATION).groups(), []);
+    assert_eq!(generated(&with_command, &command, SIMULATION).groups(), []);
 }
 
 #[test]
@@ -148,7 +155,7 @@ fn outage_skips_only_the_health_checks_of_services_that_it_cannot_affect() {
     let plan = plan(&HEAD.replace("compose.yaml", "checked.yaml"));
     let scenario = generated(&plan, &probes(WRITES), SIMULATION);
     let skipped = |name| squall_scenario::file::texts(&phase(&scenario, name).skip_healthchecks);
-    assert_eq!(skipped("db hangs for 2 min"), ["cache", "worker"]);
+    assert_eq!(skipped("db hangs for 2 min"), ["worker", "cache"]);
     assert_eq!(skipped("cache hangs for 2 min"), ["db"]);
     assert!(skipped("kill db").is_empty());
 }

@@ -14,7 +14,9 @@ state = {"is_broken": False, "leaked": 0, "both_down_at": None}
 def is_down(backend):
     """A timeout does not count, so that partitions do not trigger the defects."""
     try:
-        socket.create_connection((backend, 8000), 1).close()
+        with socket.create_connection((backend, 8000), 1) as connection:
+            connection.sendall(b"GET /health HTTP/1.0\r\n\r\n")
+            connection.recv(4096)
     except TimeoutError:
         return False
     except OSError:

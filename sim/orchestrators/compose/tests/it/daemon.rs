@@ -523,15 +523,16 @@ async fn healthchecks_are_skipped_only_while_they_succeed() {
     let check = ", healthcheck: {test: [CMD, probe], interval: 10s, retries: 3}";
     let (compose, fake) = system(&services(&[("db", check)]));
     compose.up().await.unwrap();
-    let count = || fake.history_matching(&["exec"]).len();
+    let new_checks = || fake.history_matching(&["exec"]).len();
+    assert_eq!(new_checks(), 1);
 
     compose.skip_healthchecks(vec!["db".to_owned()]);
     fake.set_unhealthy("db", true);
     sleep_ms(100_000).await;
-    assert_eq!(count(), 1);
+    assert_eq!(new_checks(), 0);
     compose.skip_healthchecks(Vec::new());
     sleep_ms(1_000).await;
-    assert_eq!(count(), 2);
+    assert_eq!(new_checks(), 1);
 
     compose.skip_healthchecks(vec!["db".to_owned()]);
     sleep_ms(25_000).await;

@@ -1,5 +1,5 @@
 //! `heal_after_exits`: ends the fault of a container that keeps exiting, because each further start costs CPU time
-//! and shows nothing new.
+//! and repeats the previous one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
