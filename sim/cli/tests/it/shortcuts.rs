@@ -80,7 +80,7 @@ phases:
     for: 2s
     steps:
       - {pause: a, for: 1s}
-      - {at: 1s, exec: {service: api, command: [bash, -c, 'echo $((EPOCHSECONDS + 28)) >/tmp/t']}}
+      - {at: 1s, exec: {service: api, affects: api, command: [bash, -c, 'echo $((EPOCHSECONDS + 28)) >/tmp/t']}}
 ";
     let quiet_s = |name: &str, then: &str, experiments: &str, status| {
         let check = format!("read t </tmp/t && [ $$EPOCHSECONDS -ge $$t ] || exit 0; {then}");

@@ -40,7 +40,7 @@ def works():
     if BUG == "needs-both-faults" and len(down) == 2:
         state["both_down_at"] = state["both_down_at"] or time.monotonic()
     elif not down and state["both_down_at"]:
-        state["is_broken"] |= time.monotonic() - state["both_down_at"] < 20
+        state["is_broken"] |= time.monotonic() - state["both_down_at"] < 9
         state["both_down_at"] = None
     return not down and not state["is_broken"]
 
