@@ -65,7 +65,12 @@ impl ExperimentPlanner<'_> {
         if self.has_requests() {
             phase.expect.extend(all.map(|quantity| PhaseExpectation { line: 0, quantity }));
         }
-        // A few requests would miss intermittent errors.
+        self.with_high_rate(phase)
+    }
+
+    /// Raises the rate of the first read, because a few requests would miss intermittent errors, and would neither
+    /// open a circuit breaker nor exhaust a pool.
+    pub(crate) fn with_high_rate(&self, mut phase: ScenarioPhase) -> ScenarioPhase {
         let high = RequestPace::Open { period: clients::HIGH_PERIOD };
         let first = self.clients.first().filter(|_| !self.found.requests.is_empty());
         if let Some(client) = first.filter(|it| it.pace != high) {

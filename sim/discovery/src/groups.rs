@@ -1,18 +1,23 @@
-//! Finds the kills, power losses and replacements that can run together, because their targets do not depend on
+//! Finds the kills, power losses and replacements that can share an experiment, because their targets do not depend on
 //! each other. Partitions and faults of calls are never combined.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use squall_record::untrusted::list_names;
 use squall_scenario::file::{ExperimentGroup, ScenarioPhase};
 
-use crate::experiment::ExperimentPlanner;
-use crate::services::NAMED_MAX;
-use crate::software;
+use crate::experiment::{ExperimentPlanner, SECOND, round_up};
+use crate::services::{DOWNTIME, NAMED_MAX};
 use crate::targets::Target;
 
 /// The beginnings of the names of the experiments that can be combined. The label of a replica follows.
 pub(crate) const KILL: &str = "kill";
 pub(crate) const POWER_LOSS: &str = "power loss of";
 pub(crate) const REPLACE: &str = "replace";
+
+/// The time that an orchestrator needs to start a process.
+const CONTAINER_START: Duration = Duration::from_secs(1);
 
 impl ExperimentPlanner<'_> {
     /// Returns the groups among the generated `experiments`.
@@ -21,13 +26,6 @@ impl ExperimentPlanner<'_> {
         if !self.is_simulated || self.plan.scenario.default_workload().is_some() {
             return Vec::new();
         }
-
-        let well_known = software::datastores(self.plan);
-        let keeps_writes = |Target { unit, .. }: &Target<'_>| {
-            self.is_datastore(unit)
-                && (well_known.contains(&unit.name)
-                    || !self.found.datastores[&unit.name].is_empty())
-        };
 
         // Nothing is known about the dependencies of a service that had no traffic.
         let has_calls = |Target { unit, .. }: &Target<'_>| {
@@ -44,18 +42,37 @@ impl ExperimentPlanner<'_> {
             };
             let mut targets = self.targets();
             targets.retain(|it| it.roles.is_none() && has_calls(it) && position(it).is_some());
-            // A write must reach a datastore that is down, and not fail earlier at another member of the group.
-            targets.retain(|it| kind != KILL || !keeps_writes(it));
             targets.sort_by_key(position);
 
             for group in self.independent_groups(targets).iter().filter(|it| it.len() > 1) {
                 let labels = list_names(group.iter().map(|it| it.first().label), NAMED_MAX);
                 let members = group.iter().map(name).collect();
-                all.push(ExperimentGroup { name: format!("{kind} {labels}"), members });
+                let interval =
+                    if kind == KILL { self.kill_interval(group) } else { Duration::ZERO };
+                all.push(ExperimentGroup { name: format!("{kind} {labels}"), members, interval });
             }
         }
         let written = self.plan.scenario.experiments();
         all.retain(|group| !written.contains(&group.name));
         all
+    }
+
+    /// Returns the time until a killed member serves requests again, or zero if the members have no common caller.
+    /// A request that fails at one member would not reach the code that handles the failure of another.
+    fn kill_interval(&self, group: &[Target<'_>]) -> Duration {
+        let mut dependents = group.iter().flat_map(|it| self.with_dependents(&it.services));
+        let mut seen = BTreeSet::new();
+        if dependents.all(|name| seen.insert(name)) {
+            return Duration::ZERO;
+        }
+
+        // Only Kubernetes withholds requests until a container is ready.
+        let (downtime, startups) = if self.is_compose() {
+            (DOWNTIME, &self.found.listening)
+        } else {
+            (Duration::ZERO, &self.found.startups)
+        };
+        let startup = group.iter().filter_map(|it| startups.get(&it.unit.name)).max();
+        round_up(downtime + CONTAINER_START + startup.copied().unwrap_or_default(), SECOND / 10)
     }
 }

@@ -110,6 +110,8 @@ pub struct Discovery {
     delays: BTreeMap<String, Duration>,
     /// The time that each service took to become ready and to listen.
     startups: BTreeMap<String, Duration>,
+    /// The time that each service took to listen, or else to load its code.
+    listening: BTreeMap<String, Duration>,
     /// The names outside the system that each service looked up.
     third_parties: BTreeMap<String, Vec<String>>,
     /// The highest latency of the selected requests.

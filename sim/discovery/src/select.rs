@@ -89,6 +89,7 @@ pub(crate) fn select(
         system_startup: Duration::ZERO,
         warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),
         startups: startups(record, &pods),
+        listening: listening(record).map(|(name, time)| (name.to_owned(), time)).collect(),
         third_parties: third_parties(plan, record),
         latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
         notes: Vec::new(),
@@ -216,15 +217,18 @@ fn startups(record: &RunRecord, pods: &Pods<'_>) -> BTreeMap<String, Duration> {
         );
         Some((pods.service(name), Duration::from_micros(ready?.at_us - start_us)))
     });
-    let listening = record.summary.startups.iter().map(|(service, one)| {
-        (service.as_str(), Duration::from_millis(one.listening_ms.unwrap_or(one.assumed_ms)))
-    });
     let mut all = BTreeMap::<String, Duration>::new();
-    for (service, time) in ready.chain(listening) {
+    for (service, time) in ready.chain(listening(record)) {
         let longest = all.entry(service.to_owned()).or_default();
         *longest = time.max(*longest);
     }
     all
+}
+
+fn listening(record: &RunRecord) -> impl Iterator<Item = (&str, Duration)> {
+    record.summary.startups.iter().map(|(service, one)| {
+        (service.as_str(), Duration::from_millis(one.listening_ms.unwrap_or(one.assumed_ms)))
+    })
 }
 
 /// Returns the names with a domain that each service looked up, and that no container has.

@@ -42,7 +42,7 @@ impl ExperimentPlanner<'_> {
                 &target.services,
             )
         });
-        kills.collect()
+        kills.map(|phase| self.with_high_rate(phase)).collect()
     }
 
     /// Partitions one replica of each service from its callers, and a member of a cluster from all hosts.

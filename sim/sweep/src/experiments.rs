@@ -23,7 +23,7 @@ use squall_testbed::{PlannedRun, PlatformError, RealPlatform};
 use crate::{Executor, Stop, SweepScenario};
 use runs::PooledRuns;
 pub use schedule::Schedule;
-use search::{FailedGroups, Job, Search};
+use search::{Job, Search};
 
 #[derive(Clone, Copy)]
 pub struct ExperimentSettings<'a> {
@@ -128,7 +128,12 @@ pub fn run(
         let has_passed = summary.verdict == Verdict::Passed;
         (has_passed, has_passed && summary.experiments.len() < planned)
     });
-    experiments.retain(|it| schedule.names.contains(&it.name));
+    // The results of members replace that of their group.
+    let ended = Vec::from_iter(experiments.iter().map(|it| it.name.clone()));
+    let is_replaced = |name: &str| {
+        schedule.group(name).is_some_and(|it| it.members.iter().all(|it| ended.contains(it)))
+    };
+    experiments.retain(|it| schedule.names.contains(&it.name) && !is_replaced(&it.name));
     let not_run = schedule.remaining(experiments.iter());
 
     let is_complete = stop.is_none() && errors.is_empty() && not_run.is_empty();
@@ -158,23 +163,13 @@ pub fn run(
         add_new(&mut set.verdict_notes, summary.verdict_notes());
         add_new(&mut set.nondeterminism, summary.nondeterminism.clone());
     }
-    for groups in search.failed_groups.iter().filter(|_| verdict == Verdict::Passed) {
-        add_new(&mut set.verdict_notes, group_notes(groups, source, settings).into());
+    for (name, seed) in search.failed_groups.into_iter().filter(|_| verdict == Verdict::Passed) {
+        let note = format!("`{name}` fails, but each of its faults passes alone");
+        let replay = Job::Series(vec![name], seed).replay(source, settings).command("run");
+        set.verdict_notes.extend([note, format!("  {replay}")]);
     }
     set.scope.verified.take_if(|_| verdict != Verdict::Passed);
     ExperimentResults { set, findings, series, errors, stop, platform_error }
-}
-
-/// Describes a failure that needs simultaneous faults, which is not a finding.
-fn group_notes(
-    FailedGroups { names, run }: &FailedGroups,
-    source: &SweepScenario,
-    settings: ExperimentSettings<'_>,
-) -> [String; 2] {
-    let job = Job::Series(run.record.summary.experiment_names(), settings.seed);
-    let names = names.join("` or `");
-    let replay = job.replay(source, settings).command("run");
-    [format!("`{names}` fails, but each of its faults passes alone"), format!("  {replay}")]
 }
 
 fn add_new(all: &mut Vec<String>, mut more: Vec<String>) {

@@ -156,4 +156,10 @@ phases: [{phase: a, for: 11s, steps: [{at: 7s, power_off: [one, two], for: 1s}]}
         "{text}"
     );
     assert_eq!(fs::read_to_string(project.join("node_modules/old")).unwrap(), "original\n");
+
+    write(&project, "node_modules/unchanged", "");
+    write(&project, "s.yaml", &scenario.replace("all}", "all, start: warm}"));
+    let text = run(&project, "run s.yaml --logs", 0);
+    let last = text.lines().rfind(|line| line.contains("sees "));
+    assert!(last.is_some_and(|line| line.contains("unchanged")), "{text}");
 }

@@ -33,13 +33,13 @@ fn members_of_a_group_run_alone_if_a_caller_has_restarted() {
     let project = project("hidden-by-restart", None);
     run(&project, "run . --experiment 'kill a, b'", 0);
     let text = run_unwrapped(&project, "run .", 1);
-    assert_contains(&text, &["FAIL kill b", "squall/findings/kill-b.yaml"]);
+    assert_contains(&text, &["FAIL kill a", "squall/findings/kill-a.yaml"]);
     assert!(!text.contains("kill a, b"), "{text}");
 }
 
 #[test]
 #[needs(GUESTS, PYTHON)]
-fn failure_that_needs_simultaneous_faults_is_a_note() {
+fn failure_that_needs_both_faults_of_a_group_is_a_note() {
     let project = project("needs-both-faults", None);
     let text = run(&project, "run .", 0);
     assert_contains(
@@ -48,6 +48,14 @@ fn failure_that_needs_simultaneous_faults_is_a_note() {
     );
     let command = text.lines().find_map(|line| line.trim().strip_prefix("squall ")).unwrap();
     run(&project, command, 1);
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn each_killed_member_of_a_group_gets_enough_requests() {
+    for bug in ["second-call-leaks", "breaker-stays-open"] {
+        run(&project(bug, None), "run . --experiment 'kill a, b'", 1);
+    }
 }
 
 #[test]
@@ -97,5 +105,5 @@ phases:
     assert!(quiet_s("healthy", "true", both, 0) <= 42);
     assert!(quiet_s("alone", "true", "--experiment second", 0) > 200);
     quiet_s("fails", "false", both, 1);
-    quiet_s("hangs", "sleep 99", both, 1);
+    assert!(quiet_s("hangs", "sleep 99", both, 0) > 200);
 }

@@ -136,9 +136,14 @@ fn independent_services_are_killed_together_and_can_be_selected_alone() {
     });
     let scenario = generated(&plan(&head), &writes, SIMULATION);
     let names = Vec::from_iter(scenario.groups().into_iter().map(|it| it.name));
-    assert_eq!(names, ["kill api, worker"], "the datastore `db` is killed alone");
+    assert_eq!(names, ["kill db, cache", "kill api, worker"]);
 
-    for (name, step) in [("kill api, worker", "kill: [api, worker]"), ("kill api", "kill: api")] {
+    for (name, step) in [
+        ("kill api, worker", "kill: [api, worker]"),
+        ("kill api", "kill: api"),
+        // They have a common caller.
+        ("kill db, cache", "{at: 6.7s, for: 5s, kill: cache}"),
+    ] {
         let mut selected = scenario.clone();
         selected.select_experiments(&[name.to_owned()]);
         assert_eq!(selected.experiments(), [name]);

@@ -77,8 +77,9 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
     }
     config.docker_sockets.iter().try_for_each(|path| layer.socket(path))?;
 
+    // After a warm start, the files of an earlier run have the marker.
+    choose_shared_views(setup)?;
     if is_first_start {
-        choose_shared_views(setup)?;
         update_versioned_paths(setup)?;
         if config.container.has_dockerenv {
             layer.write(Path::new("/.dockerenv"), b"", 0o755)?;

@@ -21,6 +21,9 @@ use crate::userns::is_real_root;
 /// Where the layers are while the overlay is being mounted. Guests see these paths, so they must not vary.
 const LAYERS: [&str; 3] = ["/dev/shm/volume", "/dev/shm/whiteouts", "/dev/shm/project"];
 
+/// The uid and gid that a user namespace shows for unmapped ones. They are also those of `nobody`.
+const OVERFLOW_ID: u32 = 65_534;
+
 pub(crate) struct SharedView {
     /// The directories of [`LAYERS`].
     layers: [PathBuf; 3],
@@ -120,7 +123,8 @@ fn can_be_lower_layer(tree: &Tree) -> bool {
 fn is_own(path: &Path) -> io::Result<bool> {
     let mut pending = vec![(path.to_owned(), path.symlink_metadata()?)];
     while let Some((path, metadata)) = pending.pop() {
-        if (metadata.uid(), metadata.gid()) != (geteuid().as_raw(), getegid().as_raw()) {
+        let ids = [metadata.uid(), metadata.gid()];
+        if ids != [geteuid().as_raw(), getegid().as_raw()] || ids.contains(&OVERFLOW_ID) {
             return Ok(false);
         }
         if metadata.is_dir() {

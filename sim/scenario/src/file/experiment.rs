@@ -20,6 +20,8 @@ pub struct ExperimentGroup {
     pub name: String,
     /// The names of the experiments, in the order of the scenario.
     pub members: Vec<String>,
+    /// The time from the start of one member to that of the next. If it is zero, their faults are simultaneous.
+    pub interval: Duration,
 }
 
 impl ExperimentGroup {
@@ -29,8 +31,15 @@ impl ExperimentGroup {
         let first = phases.iter().position(is_member)?;
         let mut merged = ScenarioPhase { name: self.name.clone().into(), ..phases[first].clone() };
 
-        for other in phases[first + 1..].iter().filter(|it| is_member(it)) {
-            merged.length = PhaseLength::For(merged.length.fixed().max(other.length.fixed())?);
+        for (number, other) in (1..).zip(phases[first + 1..].iter().filter(|it| is_member(it))) {
+            let start = self.interval * number;
+            merged.length =
+                PhaseLength::For(merged.length.fixed()?.max(start + other.length.fixed()?));
+            if !start.is_zero() {
+                let delayed = |it: &ScenarioStep| ScenarioStep { at: start + it.at, ..it.clone() };
+                merged.steps.extend(other.steps.iter().map(delayed));
+                continue;
+            }
             for (own, step) in merged.steps.iter_mut().zip(&other.steps) {
                 if let StepAction::Fault(_, FaultTargets::Hosts(hosts)) = &mut own.action
                     && let StepAction::Fault(_, targets) = &step.action

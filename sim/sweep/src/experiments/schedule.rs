@@ -122,8 +122,11 @@ mod tests {
     #[test]
     fn progress_counts_each_member_of_a_group_once() {
         let names = ["a", "bc", "b", "c", "d"].map(str::to_owned).to_vec();
-        let groups =
-            vec![ExperimentGroup { name: names[1].clone(), members: names[2..4].to_vec() }];
+        let groups = vec![ExperimentGroup {
+            name: names[1].clone(),
+            members: names[2..4].to_vec(),
+            interval: Duration::ZERO,
+        }];
         let schedule = Schedule { names, groups, series: Vec::new() };
         let results = ["d", "bc", "b", "final checks"]
             .map(|name| Experiment { name: name.to_owned(), ..Experiment::default() });

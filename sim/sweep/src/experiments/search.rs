@@ -4,8 +4,8 @@
 //! experiment that does not pass ends its series, and the rest continue after a new start. A new failure
 //! is repeated with one experiment.
 //!
-//! A *group* has the faults of several experiments at once. Only its clean pass counts. Otherwise its members decide,
-//! because a system need not survive simultaneous faults, and one fault can hide the effect of another.
+//! A *group* has the faults of several experiments, at once or in quick succession. Only its clean pass counts. Otherwise its members decide,
+//! because a system need not survive that, and one fault can hide the effect of another.
 //!
 //! The search is sequential. It starts later runs only speculatively, so its results depend
 //! neither on the number of jobs nor on the order in which runs end.
@@ -74,14 +74,16 @@ pub(super) trait Runs {
 pub(super) struct Search {
     pub(super) series: Vec<Run>,
     pub(super) failures: Vec<Failure>,
-    /// The failures that no single experiment has.
-    pub(super) failed_groups: Vec<FailedGroups>,
+    /// The groups that fail although their members pass, each with its seed.
+    pub(super) failed_groups: Vec<(String, u64)>,
 }
 
-/// A run that has failed in a group, or after some.
-pub(super) struct FailedGroups {
-    pub(super) names: Vec<String>,
-    pub(super) run: Run,
+/// The least that has a failure again.
+enum Cause {
+    Experiment,
+    /// This group, with this seed.
+    Group(String, u64),
+    Series,
 }
 
 /// A series that has not ended yet.
@@ -104,7 +106,7 @@ impl OpenSeries {
 }
 
 impl Search {
-    /// Runs the series, and reports their experiments in the order of the schedule. Ends at the first failure,
+    /// Runs the series, and reports their experiments in the order of the schedule, apart from the members of groups. Ends at the first failure,
     /// unless `keeps_going`.
     pub(super) fn run(
         &mut self,
@@ -119,8 +121,11 @@ impl Search {
             Vec::from_iter(open.iter().map(|it| Job::Series(it.names.clone(), seed)))
         };
         // The restart of a container repairs what the other faults of the group have broken in it.
-        let is_undecided =
-            |it: &Experiment| schedule.group(&it.name).is_some() && !it.exits.is_empty();
+        let is_undecided = |it: &Experiment| {
+            schedule.group(&it.name).is_some()
+                && !it.exits.is_empty()
+                && it.verdict == Verdict::Passed
+        };
 
         while !open.is_empty() {
             open.sort_by_key(|it| schedule.position(it.current()));
@@ -144,21 +149,34 @@ impl Search {
             let id = run.id.clone().filter(|_| !is_repeated);
             let mut failure = id.map(|id| Failure { run: run.clone(), id, passed_attempts: 0 });
 
-            // A failure in a group or after one counts only if a single experiment has it too.
-            let follows_group = ran.iter().any(is_group);
-            let mut is_reproduced = false;
-            if let Some(failure) = failure.as_mut().filter(|_| follows_group) {
-                is_reproduced = failure.reproduce(runs, schedule, &jobs(&open))?;
+            // After a group, the results depend on the cause. Otherwise they can be reported at once.
+            let mut reproduced = None;
+            if let Some(failure) = failure.as_mut().filter(|_| ran.iter().any(is_group)) {
+                reproduced = Some(failure.reproduce(runs, schedule, &jobs(&open)));
             }
-            let suspects = match ran.get(passed).filter(|name| is_group(name)) {
-                Some(group) => vec![group.clone()],
-                None if failure.is_none() || is_reproduced => Vec::new(),
-                None => ran.iter().filter(|name| is_group(name)).cloned().collect(),
+            let split = match (&reproduced, ran.get(passed).filter(|name| is_group(name))) {
+                (Some(Ok(Cause::Group(name, seed))), _) => {
+                    failure = None;
+                    self.failed_groups.push((name.clone(), *seed));
+                    Some(name)
+                }
+                (None | Some(Ok(Cause::Experiment)), last_group) => last_group,
+                (Some(Ok(Cause::Series) | Err(_)), _) => None,
             };
 
             let summary = &run.record.summary;
             let mut next = Vec::new();
-            if suspects.is_empty() {
+            if let Some(group) = split {
+                // The earlier experiments are repeated too, because they have had no final checks.
+                next.extend(names.into_iter().filter(|name| name != group));
+                next.extend(schedule.members(group));
+                if let Some(Failure { run: alone, .. }) = &failure {
+                    let summary = &alone.record.summary;
+                    next.retain(|name| !summary.experiment_names().contains(name));
+                    results(summary).for_each(|result| runs.report(result, false));
+                    self.series.push(run);
+                }
+            } else {
                 let undecided = summary.experiments.iter().filter(|it| is_undecided(it));
                 next.extend(undecided.flat_map(|it| schedule.members(&it.name)));
                 next.extend_from_slice(rest(&names, &run.record));
@@ -166,18 +184,6 @@ impl Search {
                     runs.report(result, is_repeated);
                 }
                 self.series.push(run);
-            } else {
-                // The whole series is repeated, because any earlier experiment may be the cause.
-                next.extend(names.into_iter().filter(|name| !suspects.contains(name)));
-                next.extend(suspects.iter().flat_map(|name| schedule.members(name)));
-                if let Some(alone) = failure.as_ref().filter(|_| is_reproduced) {
-                    let summary = &alone.run.record.summary;
-                    next.retain(|name| !summary.experiment_names().contains(name));
-                    results(summary).for_each(|result| runs.report(result, false));
-                    self.series.push(run);
-                } else if failure.take().is_some() {
-                    self.failed_groups.push(FailedGroups { names: suspects, run });
-                }
             }
             if !next.is_empty() {
                 open.push(begin(next));
@@ -187,11 +193,8 @@ impl Search {
             if !keeps_going {
                 open.clear();
             }
-            let reproduced = if follows_group {
-                Ok(true)
-            } else {
-                failure.reproduce(runs, schedule, &jobs(&open))
-            };
+            let reproduced =
+                reproduced.unwrap_or_else(|| failure.reproduce(runs, schedule, &jobs(&open)));
             self.failures.push(failure);
             reproduced?;
         }
@@ -208,39 +211,40 @@ impl Search {
 impl Failure {
     /// If several experiments have run, tries each alone, in order. The one that failed comes first, and gets a
     /// second seed, because its fault may have to hit a short window.
-    /// Returns true if one has the same failure.
+    /// Groups are tried last. If a single experiment has the same failure, its run replaces that of the series.
     fn reproduce(
         &mut self,
         runs: &mut impl Runs,
         schedule: &Schedule,
         later: &[Job],
-    ) -> Result<bool, Stop> {
-        let Job::Series(_, seed) = self.run.job else { return Ok(false) };
+    ) -> Result<Cause, Stop> {
+        let Job::Series(_, first_seed) = self.run.job else { return Ok(Cause::Series) };
         let mut ran = self.run.record.summary.experiments.clone();
         if matches!(&ran[..], [only] if schedule.group(&only.name).is_none()) {
-            return Ok(true);
+            return Ok(Cause::Experiment);
         }
 
         ran.sort_by_key(|it| it.verdict != Verdict::Failed);
-        for experiment in ran {
+        let members = ran.iter().map(|it| (it, schedule.members(&it.name)));
+        let groups = ran.iter().filter(|it| schedule.group(&it.name).is_some());
+        for (experiment, names) in members.chain(groups.map(|it| (it, vec![it.name.clone()]))) {
             for passed_attempts in 0..=u32::from(experiment.verdict == Verdict::Failed) {
-                let seed = seed.wrapping_add(passed_attempts.into());
-                let members = schedule.members(&experiment.name).into_iter();
-                let jobs = Vec::from_iter(members.map(|name| Job::Series(vec![name], seed)));
-                for (index, job) in jobs.iter().enumerate() {
-                    let Some(run) = runs.get(job, &[&jobs[index + 1..], later].concat())? else {
-                        continue;
-                    };
-                    if let Some(id) =
-                        run.id.clone().filter(|it| it.signature.matches(&self.id.signature))
-                    {
-                        *self = Self { run, id, passed_attempts };
-                        return Ok(true);
+                let seed = first_seed.wrapping_add(passed_attempts.into());
+                let jobs = Vec::from_iter(names.chunks(1).map(|it| Job::Series(it.to_vec(), seed)));
+                for (index, name) in names.iter().enumerate() {
+                    let later = [&jobs[index + 1..], later].concat();
+                    let Some(run) = runs.get(&jobs[index], &later)? else { continue };
+                    let id = run.id.clone().filter(|it| it.signature.matches(&self.id.signature));
+                    let Some(id) = id else { continue };
+                    if schedule.group(name).is_some() {
+                        return Ok(Cause::Group(name.clone(), seed));
                     }
+                    *self = Self { run, id, passed_attempts };
+                    return Ok(Cause::Experiment);
                 }
             }
         }
-        Ok(false)
+        Ok(Cause::Series)
     }
 }
 

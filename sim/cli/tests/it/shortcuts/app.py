@@ -8,7 +8,8 @@ from pathlib import Path
 
 NAME, BUG = sys.argv[1], os.environ.get("BUG")
 MARKER = Path("/tmp/starting")
-state = {"is_broken": False, "leaked": 0, "both_down_at": None}
+state = {"is_broken": False, "leaked": 0}
+errors = {"a": [], "b": []}
 
 
 def is_down(backend):
@@ -32,16 +33,20 @@ def is_healthy():
 
 
 def works():
-    down = [backend for backend in "ab" if is_down(backend)]
-    if BUG == "hidden-by-restart" and "a" in down:
-        sys.exit(1)
-    state["is_broken"] |= BUG == "hidden-by-restart" and "b" in down
+    # As in most programs, the first error ends a request.
+    down = next((backend for backend in "ab" if is_down(backend)), None)
+    now = time.monotonic()
+    if down:
+        errors[down].append(now)
 
-    if BUG == "needs-both-faults" and len(down) == 2:
-        state["both_down_at"] = state["both_down_at"] or time.monotonic()
-    elif not down and state["both_down_at"]:
-        state["is_broken"] |= time.monotonic() - state["both_down_at"] < 9
-        state["both_down_at"] = None
+    if BUG == "hidden-by-restart" and down == "b":
+        sys.exit(1)
+    state["is_broken"] |= {
+        "hidden-by-restart": down == "a",
+        "needs-both-faults": down == "b" and any(now - at < 2.5 for at in errors["a"]),
+        "second-call-leaks": len(errors["b"]) > 3,
+        "breaker-stays-open": sum(now - at < 10 for at in errors["a"]) > 10,
+    }.get(BUG, False)
     return not down and not state["is_broken"]
 
 

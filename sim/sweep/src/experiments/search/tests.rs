@@ -123,7 +123,11 @@ fn members_decide_unless_their_group_passes() {
     let words = |text: &str| Vec::from_iter(text.split(' ').map(str::to_owned));
     let schedule = Schedule {
         names: words("first xy x y last"),
-        groups: vec![ExperimentGroup { name: "xy".to_owned(), members: words("x y") }],
+        groups: vec![ExperimentGroup {
+            name: "xy".to_owned(),
+            members: words("x y"),
+            interval: Default::default(),
+        }],
         series: vec![words("first xy last")],
     };
     let never: System<'_> = &|_, _| None;
@@ -142,6 +146,10 @@ fn members_decide_unless_their_group_passes() {
     let both: System<'_> = &|ran, _| has(ran, "xy").then_some("a");
     assert_eq!(check(both, never), ("first x y last".into(), None, 1));
     assert_eq!(check(never, both), ("first xy last x y".into(), None, 1));
+    // The group is not the cause, so the failure remains.
+    let timing: System<'_> = &|ran, _| (ran.len() == 3 && has(ran, "last")).then_some("a");
+    let series = Some(Job::Series(words("first xy last"), 1));
+    assert_eq!(check(timing, never), ("first xy last".into(), series, 0));
     let rare: System<'_> =
         &|ran, seed| (has(ran, "xy") || (has_y(ran) && seed == 2)).then_some("a");
     assert_eq!(check(rare, never), ("first y".into(), y(2), 0));
