@@ -161,7 +161,7 @@ fn outage_skips_only_the_health_checks_of_services_that_it_cannot_affect() {
     let scenario = generated(&plan, &probes(WRITES), SIMULATION);
     let skipped = |name| squall_scenario::file::texts(&phase(&scenario, name).skip_healthchecks);
     assert_eq!(skipped("db hangs for 2 min"), ["worker", "cache"]);
-    assert_eq!(skipped("cache hangs for 2 min"), ["db"]);
+    assert!(skipped("db, cache down for 4 min").is_empty());
     assert!(skipped("kill db").is_empty());
 }
 

@@ -41,11 +41,12 @@ def works():
 
     if BUG == "hidden-by-restart" and down == "b":
         sys.exit(1)
+    has_many_errors = sum(now - at < 10 for at in errors["a"]) > 10
     state["is_broken"] |= {
-        "hidden-by-restart": down == "a",
+        "hidden-by-restart": has_many_errors,
         "needs-both-faults": down == "b" and any(now - at < 2.5 for at in errors["a"]),
         "second-call-leaks": len(errors["b"]) > 3,
-        "breaker-stays-open": sum(now - at < 10 for at in errors["a"]) > 10,
+        "breaker-stays-open": has_many_errors,
     }.get(BUG, False)
     return not down and not state["is_broken"]
 
