@@ -16,7 +16,7 @@ pub(crate) const KILL: &str = "kill";
 pub(crate) const POWER_LOSS: &str = "power loss of";
 pub(crate) const REPLACE: &str = "replace";
 
-/// The time that an orchestrator needs to start a process.
+/// The time that Docker needs to start a process.
 const CONTAINER_START: Duration = Duration::from_secs(1);
 
 impl ExperimentPlanner<'_> {
@@ -48,8 +48,9 @@ impl ExperimentPlanner<'_> {
                 let labels = list_names(group.iter().map(|it| it.first().label), NAMED_MAX);
                 let members = group.iter().map(name).collect();
                 let interval =
-                    if kind == KILL { self.kill_interval(group) } else { Duration::ZERO };
-                all.push(ExperimentGroup { name: format!("{kind} {labels}"), members, interval });
+                    if kind == KILL { self.kill_interval(group) } else { Some(Duration::ZERO) };
+                let name = format!("{kind} {labels}");
+                all.extend(interval.map(|interval| ExperimentGroup { name, members, interval }));
             }
         }
         let written = self.plan.scenario.experiments();
@@ -59,20 +60,17 @@ impl ExperimentPlanner<'_> {
 
     /// Returns the time until a killed member serves requests again, or zero if the members have no common caller.
     /// A request that fails at one member would not reach the code that handles the failure of another.
-    fn kill_interval(&self, group: &[Target<'_>]) -> Duration {
+    ///
+    /// Returns `None` if the time is unknown, because the kubelet's restart backoff depends on earlier exits.
+    fn kill_interval(&self, group: &[Target<'_>]) -> Option<Duration> {
         let mut dependents = group.iter().flat_map(|it| self.with_dependents(&it.services));
         let mut seen = BTreeSet::new();
         if dependents.all(|name| seen.insert(name)) {
-            return Duration::ZERO;
+            return Some(Duration::ZERO);
         }
 
-        // Only Kubernetes withholds requests until a container is ready.
-        let (downtime, startups) = if self.is_compose() {
-            (DOWNTIME, &self.found.listening)
-        } else {
-            (Duration::ZERO, &self.found.startups)
-        };
-        let startup = group.iter().filter_map(|it| startups.get(&it.unit.name)).max();
-        round_up(downtime + CONTAINER_START + startup.copied().unwrap_or_default(), SECOND / 10)
+        let startup = group.iter().filter_map(|it| self.found.listening.get(&it.unit.name)).max();
+        let interval = DOWNTIME + CONTAINER_START + startup.copied().unwrap_or_default();
+        self.is_compose().then(|| round_up(interval, SECOND / 10))
     }
 }

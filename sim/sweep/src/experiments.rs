@@ -111,10 +111,14 @@ pub fn run(
         rows.push(row);
 
         // A failure in the final checks is attributed to the experiment that reproduced it.
-        if let [alone] = &record.summary.experiments[..]
-            && let Some(result) = experiments.iter_mut().find(|it| it.name == alone.name)
-        {
-            (result.verdict, result.reason) = (Verdict::Failed, record.summary.reason());
+        if let [alone] = &record.summary.experiments[..] {
+            let is_member = schedule.groups.iter().any(|it| it.members.contains(&alone.name));
+            if is_member && experiments.iter().all(|it| it.name != alone.name) {
+                experiments.push(alone.clone());
+            }
+            if let Some(result) = experiments.iter_mut().find(|it| it.name == alone.name) {
+                (result.verdict, result.reason) = (Verdict::Failed, record.summary.reason());
+            }
         }
         findings.push((record, replay));
         // Only the first finding is in the reports.

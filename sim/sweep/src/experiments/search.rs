@@ -106,8 +106,8 @@ impl OpenSeries {
 }
 
 impl Search {
-    /// Runs the series, and reports their experiments in the order of the schedule, apart from the members of groups. Ends at the first failure,
-    /// unless `keeps_going`.
+    /// Runs the series, and reports their experiments in the order of the schedule. The members of a group can
+    /// follow later ones. Ends at the first failure, unless `keeps_going`.
     pub(super) fn run(
         &mut self,
         runs: &mut impl Runs,
@@ -161,6 +161,8 @@ impl Search {
                     Some(name)
                 }
                 (None | Some(Ok(Cause::Experiment)), last_group) => last_group,
+                // The members have not decided yet.
+                (Some(Err(stop)), Some(_)) => return Err(stop.clone()),
                 (Some(Ok(Cause::Series) | Err(_)), _) => None,
             };
 
@@ -225,6 +227,7 @@ impl Failure {
         }
 
         ran.sort_by_key(|it| it.verdict != Verdict::Failed);
+        let mut different = None;
         let members = ran.iter().map(|it| (it, schedule.members(&it.name)));
         let groups = ran.iter().filter(|it| schedule.group(&it.name).is_some());
         for (experiment, names) in members.chain(groups.map(|it| (it, vec![it.name.clone()]))) {
@@ -234,12 +237,23 @@ impl Failure {
                 for (index, name) in names.iter().enumerate() {
                     let later = [&jobs[index + 1..], later].concat();
                     let Some(run) = runs.get(&jobs[index], &later)? else { continue };
-                    let id = run.id.clone().filter(|it| it.signature.matches(&self.id.signature));
-                    let Some(id) = id else { continue };
-                    if schedule.group(name).is_some() {
-                        return Ok(Cause::Group(name.clone(), seed));
-                    }
-                    *self = Self { run, id, passed_attempts };
+                    let Some(id) = run.id.clone() else { continue };
+                    let is_same = id.signature.matches(&self.id.signature);
+                    let failure = Self { run, id, passed_attempts };
+
+                    *self = match (schedule.group(name), is_same) {
+                        (None, true) => failure,
+                        (None, false) => {
+                            different.get_or_insert(failure);
+                            continue;
+                        }
+                        // The failure of the group does not count, but that of a single experiment does.
+                        (Some(_), true) => match different {
+                            Some(failure) => failure,
+                            None => return Ok(Cause::Group(name.clone(), seed)),
+                        },
+                        (Some(_), false) => continue,
+                    };
                     return Ok(Cause::Experiment);
                 }
             }

@@ -146,6 +146,9 @@ fn members_decide_unless_their_group_passes() {
     let both: System<'_> = &|ran, _| has(ran, "xy").then_some("a");
     assert_eq!(check(both, never), ("first x y last".into(), None, 1));
     assert_eq!(check(never, both), ("first xy last x y".into(), None, 1));
+    let other: System<'_> =
+        &|ran, seed| has(ran, "xy").then_some("a").or((has(ran, "y") && seed == 2).then_some("b"));
+    assert_eq!(check(other, never), ("first y".into(), y(2), 0));
     // The group is not the cause, so the failure remains.
     let timing: System<'_> = &|ran, _| (ran.len() == 3 && has(ran, "last")).then_some("a");
     let series = Some(Job::Series(words("first xy last"), 1));
