@@ -2,11 +2,14 @@
 //! contents of a volume.
 
 use std::collections::BTreeSet;
-use std::os::unix::fs::{MetadataExt, lchown, symlink};
+use std::fs::{self, File, Metadata};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, fchown, lchown, symlink};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
-use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, mknodat, utimensat};
+use rustix::fs::{
+    AtFlags, CWD, FileType, Mode, Timespec, Timestamps, futimens, mknodat, utimensat,
+};
 use squall_view::{Entry, EntryKind, Tree};
 
 use crate::filesystem::{GuestFiles, remove_all};
@@ -52,7 +55,7 @@ impl ProjectLayers {
 
 /// Copies a tree, including its live entries, to the empty directory `volume`.
 pub(super) fn write_volume(tree: &Tree, volume: &Path) -> io::Result<()> {
-    create_entries(tree, volume)?;
+    create_entries(tree, volume, |_, _| Ok(()))?;
     for (path, Entry { kind, metadata }) in &tree.entries {
         let local = tree.local_path(path);
         let copy = volume.join(path);
@@ -84,19 +87,38 @@ pub(super) fn write_upper_layer(tree: &Tree, volume: &Path) -> io::Result<()> {
 }
 
 fn write_layer(tree: &Tree, layer: &Path) -> io::Result<()> {
-    create_entries(tree, layer)?;
-    frozen_entries(tree).try_for_each(|(path, entry)| {
-        let time = Timespec { tv_sec: MODIFIED_S, tv_nsec: 0 };
-        let times = Timestamps { last_access: time, last_modification: time };
+    let time = Timespec { tv_sec: MODIFIED_S, tv_nsec: 0 };
+    let times = Timestamps { last_access: time, last_modification: time };
+
+    // Each run writes thousands of files, so their paths are resolved only once.
+    create_entries(tree, layer, |file, metadata| {
+        futimens(file, &times)?;
+        if is_real_root() {
+            fchown(file, Some(metadata.uid()), Some(metadata.gid()))?;
+        }
+        file.set_permissions(metadata.permissions())
+    })?;
+
+    let mut others = frozen_entries(tree).filter(|(_, entry)| !entry.metadata.is_file());
+    others.try_for_each(|(path, entry)| {
         utimensat(CWD, layer.join(path), &times, AtFlags::SYMLINK_NOFOLLOW)?;
         set_ownership(&layer.join(path), entry)
     })
 }
 
-fn create_entries(tree: &Tree, root: &Path) -> io::Result<()> {
+/// Creates the frozen entries, and passes each regular file to `finish`.
+fn create_entries(
+    tree: &Tree,
+    root: &Path,
+    finish: impl Fn(&File, &Metadata) -> io::Result<()>,
+) -> io::Result<()> {
     tree.entries.iter().skip(1).try_for_each(|(path, entry)| match &entry.kind {
         EntryKind::Directory => fs::create_dir(root.join(path)),
-        EntryKind::File(contents) => fs::write(root.join(path), contents),
+        EntryKind::File(contents) => {
+            let mut file = File::create(root.join(path))?;
+            file.write_all(contents)?;
+            finish(&file, &entry.metadata)
+        }
         EntryKind::Symlink(target) => symlink(target, root.join(path)),
         EntryKind::Live => Ok(()),
     })
