@@ -112,8 +112,8 @@ pub fn run(
 
         // A failure in the final checks is attributed to the experiment that reproduced it.
         if let [alone] = &record.summary.experiments[..] {
-            let is_member = schedule.groups.iter().any(|it| it.members.contains(&alone.name));
-            if is_member && experiments.iter().all(|it| it.name != alone.name) {
+            // The member of a group that has passed has no result of its own yet.
+            if experiments.iter().all(|it| it.name != alone.name) {
                 experiments.push(alone.clone());
             }
             if let Some(result) = experiments.iter_mut().find(|it| it.name == alone.name) {

@@ -78,7 +78,7 @@ pub(super) struct Search {
     pub(super) failed_groups: Vec<(String, u64)>,
 }
 
-/// The least that has a failure again.
+/// The smallest run that reproduces a failure.
 enum Cause {
     Experiment,
     /// This group, with this seed.
@@ -161,7 +161,7 @@ impl Search {
                     Some(name)
                 }
                 (None | Some(Ok(Cause::Experiment)), last_group) => last_group,
-                // The members have not decided yet.
+                // Whether a member fails alone is unknown, so the run is inconclusive.
                 (Some(Err(stop)), Some(_)) => return Err(stop.clone()),
                 (Some(Ok(Cause::Series) | Err(_)), _) => None,
             };
