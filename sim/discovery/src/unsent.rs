@@ -33,6 +33,16 @@ pub(crate) fn add_reads(
             request.headers.iter().any(|(name, _)| !GENERIC_HEADERS.contains(&&**name));
 
         let reason = match probed.max_by_key(|it| it.works()) {
+            // A GraphQL query.
+            _ if !request.method.is_safe() => {
+                let workload = &found.workload;
+                let is_sent = workload.read_paths.contains(&request.path)
+                    || workload.collections.iter().any(|(_, read)| *read == request.name());
+                if is_sent {
+                    continue;
+                }
+                "a GraphQL query is sent only to check a write".to_owned()
+            }
             _ if request.method != http::Method::GET => {
                 format!("{} requests are not sent", request.method)
             }
@@ -59,8 +69,7 @@ pub(crate) fn add_reads(
             _ => "its address is not that of exactly one entry point that users call".to_owned(),
         };
 
-        let path = request.path.split('?').next().unwrap_or_default();
-        let one = UncheckedRequest::new(format!("{} {path}", request.method), reason);
+        let one = UncheckedRequest::new(request.name(), reason);
         if !found.workload.unchecked.contains(&one) {
             found.workload.unchecked.push(one);
         }

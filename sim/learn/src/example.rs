@@ -1,5 +1,9 @@
 //! A request that is known to work, from any source.
 
+use squall_scenario::file::client::GraphqlOperation;
+
+use crate::url::path_only;
+
 /// A request, and the response that it once received.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExampleRequest {
@@ -12,6 +16,25 @@ pub struct ExampleRequest {
     pub body: String,
     /// `None` for a curl command.
     pub response: Option<ExampleResponse>,
+}
+
+impl ExampleRequest {
+    /// Returns the GraphQL operation, or else the method and the path, for messages.
+    pub fn name(&self) -> String {
+        match self.graphql() {
+            Some(operation) => operation.to_string(),
+            None => format!("{} {}", self.method, path_only(&self.path)),
+        }
+    }
+
+    /// Returns true if the request has a safe method, or is a GraphQL query.
+    pub fn is_read(&self) -> bool {
+        self.method.is_safe() || self.graphql().is_some_and(|it| it.is_query())
+    }
+
+    fn graphql(&self) -> Option<GraphqlOperation> {
+        GraphqlOperation::of_text(&self.path, &self.body)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]

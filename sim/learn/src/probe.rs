@@ -102,8 +102,16 @@ impl ProbeResponse {
     pub(crate) fn describe(&self, step: &RequestStep) -> String {
         match self.status {
             0 => format!("{} got no response", step.name()),
+            status if self.has_graphql_errors(step) => {
+                format!("{} got status {status} with `errors`", step.name())
+            }
             status => format!("{} got status {status}", step.name()),
         }
+    }
+
+    /// Returns true if a GraphQL operation has failed, which its status need not show.
+    pub(crate) fn has_graphql_errors(&self, step: &RequestStep) -> bool {
+        self.json["errors"].get(0).is_some() && step.graphql().is_some()
     }
 }
 
@@ -194,7 +202,7 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
     ) -> Result<ProbeResponse, String> {
         self.run(&step.preceding, session).await?;
         let mut response = self.send(step, session).await;
-        if !step.accepts(&response) {
+        if !step.accepts(&response) || response.has_graphql_errors(step) {
             return Err(response.describe(step));
         }
         if let Some(target) = response.location().filter(|_| !response.is_success()) {

@@ -97,10 +97,10 @@ impl SourceRequest {
         Ok(Self { origin: ExampleOrigin { host, port, virtual_host, loopback_name }, request })
     }
 
-    /// Returns true if the method may change the server's state. A GET request is known to do so
+    /// Returns true if the request may change the server's state. A GET request is known to do so
     /// only after a replay: see [`crate::DerivedWorkload::write_paths`].
     pub fn is_write(&self) -> bool {
-        !self.request.method.is_safe()
+        !self.request.is_read()
     }
 }
 

@@ -3,6 +3,7 @@
 use http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use squall_scenario::file::client::GraphqlOperation;
 
 use crate::json::{ValuePath, to_text};
 use crate::names::is_idempotency_key;
@@ -135,9 +136,21 @@ impl RequestStep {
         self
     }
 
-    /// Returns the method and the path, for messages.
+    /// Returns the GraphQL operation, or else the method and the path, for messages.
     pub(crate) fn name(&self) -> String {
-        format!("{} {}", self.method, path_only(&self.url))
+        match self.graphql() {
+            Some(operation) => operation.to_string(),
+            None => format!("{} {}", self.method, path_only(&self.url)),
+        }
+    }
+
+    /// Returns true if the request has a safe method, or is a GraphQL query.
+    pub(crate) fn is_read(&self) -> bool {
+        self.method.is_safe() || self.graphql().is_some_and(|it| it.is_query())
+    }
+
+    pub(crate) fn graphql(&self) -> Option<GraphqlOperation> {
+        GraphqlOperation::of_request(&self.url, &self.body)
     }
 }
 

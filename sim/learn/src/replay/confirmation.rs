@@ -3,6 +3,8 @@
 
 use std::cmp::Reverse;
 
+use regex::Regex;
+
 use super::Search;
 use super::reads::marker_prefix;
 use crate::ApiTransport;
@@ -45,6 +47,7 @@ impl<T: ApiTransport> Search<'_, T> {
             others.push(self.probe.send(&write.read(&page), session).await);
             texts = marker_texts(verified);
         }
+        texts.extend(write.graphql().and_then(|_| graphql_result(&first.text)));
         if is_ambiguous || is_redirect || first.status == 200 {
             texts.extend(constant_texts(&first.text));
         }
@@ -103,6 +106,12 @@ fn marker_texts(verified: &VerifiedCollection) -> Vec<String> {
         }
     }
     texts
+}
+
+/// Returns the start of a mutation's result. That of a failed mutation is null, with status 200.
+fn graphql_result(body: &str) -> Option<String> {
+    let start = Regex::new(r#""data"\s*:\s*\{\s*"\w+"\s*:\s*([{\["]|true)"#);
+    Some(start.expect("a valid pattern").find(body)?.as_str().to_owned())
 }
 
 /// Returns the texts of a page or the members of a JSON value, the longest first.

@@ -19,7 +19,7 @@ use crate::url::{decode, resolve};
 pub(super) struct Exchange {
     pub(super) step: RequestStep,
     pub(super) fields: Vec<RequestField>,
-    /// The method, the path without ids, and any GraphQL document.
+    /// The method, the path without ids, and any GraphQL operation with its selections.
     pub(super) route: String,
     /// Its status is 0 if there is none.
     pub(super) response: ProbeResponse,
@@ -29,13 +29,13 @@ pub(super) struct Exchange {
 impl Exchange {
     pub(super) fn new(step: RequestStep, response: ProbeResponse) -> Self {
         let fields = fields(&step);
-        let parts = fields.iter().filter_map(|field| match field.place {
-            Place::Path => Some(if is_id(&field.value) { "*" } else { field.value.as_str() }),
-            _ => {
-                (field.name == "query" && field.value.contains('{')).then_some(field.value.as_str())
-            }
-        });
-        let route = format!("{} /{}", step.method, Vec::from_iter(parts).join("/"));
+        let segments = fields.iter().filter(|field| field.place == Place::Path);
+        let segments = segments.map(|it| if is_id(&it.value) { "*" } else { it.value.as_str() });
+        let mut route = format!("{} /{}", step.method, Vec::from_iter(segments).join("/"));
+        if let Some(operation) = step.graphql() {
+            // In lower case, so that `userId` is named after `addUser`.
+            route += &format!("/{operation} {}", operation.selections.join(" ")).to_lowercase();
+        }
         Self { values: values(&response), step, fields, route, response }
     }
 

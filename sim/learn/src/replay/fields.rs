@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use squall_scenario::file::client::GraphqlLiteral;
 
 use crate::json::to_text;
 use crate::names::is_password;
@@ -18,7 +19,7 @@ pub(super) type Templates = Vec<(RequestField, String)>;
 #[derive(Clone, PartialEq)]
 pub(super) struct RequestField {
     pub(super) place: Place,
-    /// For a path segment, the preceding segment.
+    /// For a path segment, the preceding segment. For a literal in a GraphQL document, its argument.
     pub(super) name: String,
     /// Decoded, and without the scheme of `authorization`.
     pub(super) value: String,
@@ -84,7 +85,22 @@ pub(super) fn rewrite(
         }
     }
 
-    let mut pending = vec![("", &mut step.body)];
+    let is_graphql = step.graphql().is_some();
+    let mut pending = Vec::new();
+    match (is_graphql, &mut step.body) {
+        (true, Value::String(document)) => rewrite_literals(document, &mut visit),
+        // The other parameters select the operation, and are not data.
+        (true, Value::Object(parameters)) => {
+            for (name, value) in parameters {
+                match (name.as_str(), value) {
+                    ("query", Value::String(document)) => rewrite_literals(document, &mut visit),
+                    ("variables", variables) => pending.push(("variables", variables)),
+                    _ => {}
+                }
+            }
+        }
+        (_, body) => pending.push(("", body)),
+    }
     while let Some((name, json)) = pending.pop() {
         match json {
             Value::Array(items) => pending.extend(items.iter_mut().map(|item| (name, item))),
@@ -103,6 +119,23 @@ pub(super) fn rewrite(
     step
 }
 
+/// Replaces each literal of a GraphQL document for which `visit` returns another value.
+fn rewrite_literals(
+    document: &mut String,
+    visit: &mut impl FnMut(Place, &str, &str) -> Option<String>,
+) {
+    let mut replacements = Vec::new();
+    for literal in GraphqlLiteral::all(document) {
+        if let Some(new) = visit(Place::Body, &literal.argument, &literal.value) {
+            let new = if literal.is_string { new } else { new.replace(DIGITS, "${id}") };
+            replacements.push((literal.encode(&new), literal.range));
+        }
+    }
+    for (text, range) in replacements.into_iter().rev() {
+        document.replace_range(range, &text);
+    }
+}
+
 /// Returns the sets of markers to try, the likeliest first: a server may reject a marker in one field
 /// and require it in another. Values in `shared` are marked only on their own.
 pub(super) fn markings(
@@ -111,7 +144,7 @@ pub(super) fn markings(
     shared: &BTreeSet<String>,
 ) -> Vec<Templates> {
     let mut all = fields(step);
-    // Braces belong to a placeholder or a GraphQL document.
+    // Braces belong to a placeholder or to nested JSON.
     all.retain(|field| !field.value.contains('{') && !is_password(&field.name));
     let segment = all.iter().rfind(|field| field.place == Place::Path && !field.value.is_empty());
     let segment =

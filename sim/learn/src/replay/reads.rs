@@ -73,8 +73,7 @@ impl<T: ApiTransport> Search<'_, T> {
         let location = first.location().map(|url| write.read(&url));
         // A value that the write also sends, such as a password, is not the key of an item.
         let is_free = |field: &RequestField| {
-            matches!(field.place, Place::Path | Place::Query)
-                && !field.value.is_empty()
+            !field.value.is_empty()
                 && !field.value.contains("${")
                 && !write_example
                     .fields
@@ -82,7 +81,14 @@ impl<T: ApiTransport> Search<'_, T> {
                     .any(|it| it.name == field.name && it.value == field.value)
         };
         let with_key = |step: &RequestStep| {
-            let free = Vec::from_iter(fields(step).into_iter().filter(is_free));
+            let is_graphql = step.graphql().is_some();
+            let may_be_key = |field: &RequestField| match field.place {
+                Place::Path => !is_graphql,
+                Place::Query => true,
+                Place::Body => is_graphql,
+                Place::Header => false,
+            };
+            let free = Vec::from_iter(fields(step).into_iter().filter(may_be_key).filter(is_free));
             // A key may consist of letters only.
             let last = free.last().filter(|_| given.contains(step));
             let slot = free.iter().rfind(|field| is_id(&field.value)).or(last)?;
@@ -157,8 +163,9 @@ impl<T: ApiTransport> Search<'_, T> {
 
     /// Returns the examples that may read the items of `write_example`, the most likely first.
     fn read_examples(&self, write_example: &Exchange, marks: &Templates) -> Vec<&Exchange> {
-        let is_query = |one: &Exchange| {
+        let may_be_search = |one: &Exchange| {
             one.step.method == Method::POST
+                && one.step.graphql().is_none()
                 && !one.step.body.is_null()
                 && !one.has_password()
                 && !one.has_id()
@@ -166,7 +173,8 @@ impl<T: ApiTransport> Search<'_, T> {
         };
         let mut examples = Vec::from_iter(self.examples);
         let mut routes = BTreeSet::from([write_example.route.clone()]);
-        examples.retain(|one| (one.is_get() || is_query(one)) && !is_unsafe(&one.step.url));
+        examples
+            .retain(|one| (one.step.is_read() || may_be_search(one)) && !is_unsafe(&one.step.url));
         examples.sort_by_key(|one| {
             (!one.is_get(), !marks.iter().any(|it| one.response.text.contains(&it.0.value)))
         });

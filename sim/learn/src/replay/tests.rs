@@ -45,11 +45,82 @@ async fn get_writes_letter_keys_path_prefixes_and_sign_ups_are_derived() {
         ("curl a/app/notes -d 'pass=horse-7&t=x'; curl a/show/z?pass=horse-7", "/show/${item_0}?"),
         (sign_up, "Bearer ${token"),
     ] {
-        let examples = parse_curl(script, &mut |_| Ok(String::new())).unwrap();
-        let examples = Vec::from_iter(examples.into_iter().map(|one| one.request));
-        let variables = BTreeMap::new();
-        let server = &mut Server(Vec::new());
-        let workload = derive_from_examples("http://a", &examples, &[], &variables, server).await;
+        let workload = derive(script, &mut Server(Vec::new())).await;
         assert!(format!("{workload:?}").contains(part), "{script}\n{workload:#?}");
     }
+}
+
+/// Derives the workload of a curl script.
+async fn derive(script: &str, server: &mut impl ApiTransport) -> DerivedWorkload {
+    let examples = parse_curl(script, &mut |_| Ok(String::new())).unwrap();
+    let examples = Vec::from_iter(examples.into_iter().map(|one| one.request));
+    derive_from_examples("http://a", &examples, &[], &BTreeMap::new(), server).await
+}
+
+/// A GraphQL API of users, which reports its errors with status 200.
+struct GraphqlServer(Vec<String>);
+
+impl ApiTransport for GraphqlServer {
+    async fn send(&mut self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+        let body: serde_json::Value = serde_json::from_slice(request.body()).unwrap_or_default();
+        let document = body["query"].as_str().unwrap_or_default();
+        let find = |pattern: &str| {
+            Some(regex::Regex::new(pattern).unwrap().captures(document)?[1].to_owned())
+        };
+        let name = body["variables"]["name"].as_str().map(str::to_owned);
+        let data = if let Some(name) = name.or(find(r#"addUser\(name: "(.+?)", role: "admin"\)"#)) {
+            self.0.push(name);
+            json!({"addUser": {"key": self.0.len()}})
+        } else if let Some(key) = find(r"user\(key: (\d+)\)") {
+            json!({"user": {"name": self.0.get(key.parse::<usize>().unwrap() - 1)}})
+        } else if document.contains("users") {
+            json!({"users": Vec::from_iter(self.0.iter().map(|name| json!({"name": name})))})
+        } else {
+            let body = json!({"data": {"addUser": null}, "errors": [{"message": "invalid"}]});
+            return Ok(Response::new(body.to_string().into_bytes()));
+        };
+        Ok(Response::new(json!({"data": data}).to_string().into_bytes()))
+    }
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn graphql_mutation_is_marked_in_its_literals_or_variables_and_read_by_a_query() {
+    let literal = json!({"query": r#"mutation { addUser(name: "ann", role: "admin") { key } }"#});
+    let variables = json!({
+        "query": "mutation Add($name: String!) { addUser(name: $name) { key } }",
+        "operationName": "Add",
+        "variables": {"name": "ann"},
+    });
+    for (write, read, names) in [
+        (&literal, "{ users { name } }", ("mutation addUser", "query users")),
+        (&literal, "{ user(key: 1) { name } }", ("mutation addUser", "query user")),
+        (&variables, "query All { users { name } }", ("mutation Add", "query All")),
+    ] {
+        let read = json!({"query": read});
+        let script = format!("curl a/graphql --json '{write}'; curl a/graphql --json '{read}'");
+        let workload = derive(&script, &mut GraphqlServer(Vec::new())).await;
+        assert_eq!(workload.collections, [(names.0.into(), names.1.into())], "{workload:#?}");
+        let confirmation = format!("{:?}", Some(r#""data":{"addUser":{"#));
+        assert!(format!("{workload:?}").contains(&confirmation), "{workload:#?}");
+    }
+}
+
+#[test]
+fn graphql_literals_are_fields_and_do_not_change_the_route() {
+    let query = r#"mutation Rename { rename(id: 7, to: {name: "a \"b\""}) { id } }"#;
+    let body = json!({"query": query, "operationName": "Rename"});
+    let step = crate::step::RequestStep::post("/graphql".to_owned(), body, false);
+    let changed = fields::rewrite(&step, |field| match (&*field.name, &*field.value) {
+        ("id", "7") => Some("${id1}".to_owned()),
+        ("name", "a \"b\"") => Some("\"${id}".to_owned()),
+        _ => None,
+    });
+    let expected = r#"mutation Rename { rename(id: ${id1}, to: {name: "\"${id}"}) { id } }"#;
+    assert_eq!(changed.body["query"], expected);
+    assert_eq!(fields::fields(&changed).len(), 3);
+    assert!(!changed.is_read());
+
+    let route = |step| Exchange::new(step, ProbeResponse::default()).route;
+    assert_eq!(route(step), route(changed));
 }

@@ -95,7 +95,8 @@ impl<T: ApiTransport> Search<'_, T> {
             .await
             .map_err(|it| it.to_string())?;
 
-        let name = words(&self.examples[index].route).into_iter().skip(1).take(4);
+        let name = write.graphql().map_or(self.examples[index].route.clone(), |it| it.to_string());
+        let name = words(&name).into_iter().skip(1).take(4);
         let name = Some(Vec::from_iter(name).join("-"))
             .filter(|name| !name.is_empty())
             .unwrap_or("items".into());
@@ -122,6 +123,9 @@ impl<T: ApiTransport> Search<'_, T> {
         let (Exchange { step: mut base, response, .. }, _) =
             chain.steps.pop().ok_or("it was not sent")?;
         let mut error = match response.status {
+            _ if response.has_graphql_errors(&base) && response.status < 400 => {
+                format!("{failed}{}", response.describe(&base))
+            }
             200..400 => format!("{failed}it accepts a unique value in none of its fields"),
             _ => failed.trim_end_matches("; ").to_owned(),
         };

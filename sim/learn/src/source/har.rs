@@ -7,7 +7,6 @@ use squall_record::UncheckedRequest;
 
 use super::{SourceRequest, header, main_requests, portable};
 use crate::ExampleResponse;
-use crate::url::path_only;
 
 /// Returns the requests to the application, and the other writes to its site. Returns `None` if `archive` is not a
 /// HAR file.
@@ -35,10 +34,7 @@ pub fn parse_har(archive: &str) -> Option<(Vec<SourceRequest>, Vec<UncheckedRequ
                 origin.host, origin.port
             )
         };
-        let one = UncheckedRequest::new(
-            format!("{} {}", request.method, path_only(&request.path)),
-            reason,
-        );
+        let one = UncheckedRequest::new(request.name(), reason);
         if !omitted.contains(&one) {
             omitted.push(one);
         }

@@ -11,7 +11,7 @@ use squall_yaml::{Either, FileProblems, InvalidValue, Located, OrderedMap, YamlN
 use super::operation::{OperationTemplate, OperationValue, RawOperation};
 use super::pagination::{Pagination, RawPagination};
 use super::response::{RawCapture, RawResponseCheck, ResponseCapture, ResponseCheck};
-use super::{HttpUrl, ResponseExtractor, header_name};
+use super::{GraphqlOperation, HttpUrl, ResponseExtractor, header_name};
 use crate::file::generate::{TemplateScope, TemplateSource};
 use crate::file::values::{self, NonEmptyList, is_default, non_default};
 use crate::units::Time;
@@ -50,9 +50,29 @@ pub enum BodyTemplate {
 }
 
 impl FlowRequest {
-    /// Returns the method and the path, with placeholders: `GET /orders/${order}`. The query may have a credential.
+    /// Returns the GraphQL operation, as in `mutation addUser`, or else the method and the path with its
+    /// placeholders: `GET /orders/${order}`. The URL's query may have a credential.
     pub fn name(&self) -> String {
-        format!("{} {}", self.method, self.url.value.path_only())
+        match self.graphql() {
+            Some(operation) => operation.to_string(),
+            None => format!("{} {}", self.method, self.url.value.path_only()),
+        }
+    }
+
+    /// Returns true if the request has a safe method, or is a GraphQL query.
+    pub fn is_read(&self) -> bool {
+        self.method.is_safe() || self.graphql().is_some_and(|it| it.is_query())
+    }
+
+    fn graphql(&self) -> Option<GraphqlOperation> {
+        let url = &self.url.value.path;
+        match &self.body {
+            BodyTemplate::Text(text) => GraphqlOperation::of_text(url, text),
+            BodyTemplate::Json(json) => GraphqlOperation::of_request(url, json),
+            BodyTemplate::Form(fields) => {
+                GraphqlOperation::of_request(url, &Value::from_iter(fields.iter().cloned()))
+            }
+        }
     }
 
     /// Creates a request without headers, body or checks.
