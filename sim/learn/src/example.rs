@@ -14,7 +14,7 @@ pub struct ExampleRequest {
     /// on the connection or the encoding, such as `host` or `content-length`.
     pub headers: Vec<(String, String)>,
     pub body: String,
-    /// `None` for a curl command.
+    /// `None` for a curl command or a Postman request.
     pub response: Option<ExampleResponse>,
 }
 

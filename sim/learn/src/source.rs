@@ -1,13 +1,15 @@
-//! Reads example requests from curl commands, HAR files and recorded HTTP/1 traffic.
+//! Reads example requests from curl commands, Postman collections, HAR files and recorded HTTP/1 traffic.
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `shell`, `curl` | split a script into words, and interpret the options of curl |
+//! | `postman` | reads a Postman collection |
 //! | `har` | reads the export of a browser's network panel |
 //! | `wire` | parses the bytes of a request and its response |
 
 mod curl;
 mod har;
+mod postman;
 mod shell;
 #[cfg(test)]
 mod tests;
@@ -21,6 +23,7 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 pub use curl::parse_curl;
 pub use har::parse_har;
+pub use postman::{PostmanRequests, parse_postman};
 pub use wire::parse_exchange;
 
 use crate::ExampleRequest;

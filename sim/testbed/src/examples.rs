@@ -8,7 +8,7 @@ use squall_container::FileSource;
 use squall_discovery::{ExampleDocument, Examples};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_learn::ApiDocument;
-use squall_learn::source::{SourceRequest, parse_curl, parse_har};
+use squall_learn::source::{SourceRequest, parse_curl, parse_har, parse_postman};
 use squall_record::{MaskedOption, Selection};
 use squall_scenario::file::Located;
 use squall_scenario::{Scenario, ScenarioPlan, Secrets};
@@ -160,13 +160,21 @@ impl ProjectExamples {
         } else if is_file || is_curl(value) {
             let text = if is_file { read(value)? } else { value.to_owned() };
             if let Err(not_openapi) = ApiDocument::parse("", value, &text) {
-                let requests = match parse_har(&text) {
+                let exported = parse_postman(&text).transpose()?.or_else(|| parse_har(&text));
+                let requests = match exported {
+                    Some((requests, omitted)) if requests.is_empty() && !omitted.is_empty() => {
+                        return Err(format!("none of its requests can be sent: {}", omitted[0]));
+                    }
                     Some((requests, omitted)) => {
                         self.examples.omitted.extend(omitted);
                         requests
                     }
                     None if text.contains("curl") => parse_curl(&text, &mut read)?,
-                    None => return Err(format!("{not_openapi}; nor is it a HAR file")),
+                    None => {
+                        return Err(format!(
+                            "{not_openapi}; nor is it a Postman collection or a HAR file"
+                        ));
+                    }
                 };
                 let is_used = !requests.is_empty();
                 self.examples.requests.extend(requests);
