@@ -124,3 +124,54 @@ fn graphql_literals_are_fields_and_do_not_change_the_route() {
     let route = |step| Exchange::new(step, ProbeResponse::default()).route;
     assert_eq!(route(step), route(changed));
 }
+
+/// Stores the bodies of writes. `rejects` returns the status of a request that fails.
+struct RejectingServer<F> {
+    items: Vec<serde_json::Value>,
+    rejects: F,
+}
+
+impl<F: FnMut(&Request<Vec<u8>>) -> Option<u16> + Send> ApiTransport for RejectingServer<F> {
+    async fn send(&mut self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+        if let Some(status) = (self.rejects)(&request) {
+            return Ok(Response::builder().status(status).body(Vec::new()).unwrap());
+        }
+        self.items.extend(serde_json::from_slice(request.body()).ok());
+        let items = if request.method() == Method::GET { json!(self.items) } else { json!({}) };
+        Ok(Response::new(items.to_string().into_bytes()))
+    }
+}
+
+/// Returns why a write is not checked.
+async fn reason(rejects: impl FnMut(&Request<Vec<u8>>) -> Option<u16> + Send) -> String {
+    let script = r#"curl a/tokens --json '{"name": "x"}'; curl a/tokens"#;
+    let workload = derive(script, &mut RejectingServer { items: Vec::new(), rejects }).await;
+    workload.unchecked[0].reason.clone()
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn intermittent_failure_is_reported_with_its_status() {
+    for (period, offset) in [(2, 0), (2, 1), (3, 0), (4, 3)] {
+        let mut count = 0;
+        let reason = reason(|_| {
+            count += 1;
+            (count % period == offset).then_some(401)
+        });
+        let expected = format!(
+            "it works only sometimes without faults: POST /tokens got status 401 in {} of 12 attempts",
+            12 / period
+        );
+        assert_eq!(reason.await, expected);
+    }
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn rejected_marker_is_reported_with_its_status() {
+    let has_marker = |it: &Request<Vec<u8>>| String::from_utf8_lossy(it.body()).contains("squall");
+    assert_eq!(
+        reason(|request| has_marker(request).then_some(422)).await,
+        "it works as given, but with unique values POST /tokens got status 422"
+    );
+}

@@ -20,6 +20,10 @@ use crate::url::path_only;
 const ROUNDS_MAX: usize = 4;
 const SEARCHES_MAX: usize = 3;
 
+/// The number of times that a request is repeated to show that it fails only sometimes. If half of
+/// the attempts fail at random, that is missed with a probability of 0.3%.
+const REPETITIONS: usize = 12;
+
 impl<T: ApiTransport> Search<'_, T> {
     pub(super) async fn learn(&mut self, index: usize) -> Result<VerifiedCollection, String> {
         let mut indexes = Vec::from_iter(prerequisites(self.examples, index));
@@ -51,7 +55,54 @@ impl<T: ApiTransport> Search<'_, T> {
         chain: &mut Chain,
         index: usize,
     ) -> Result<VerifiedCollection, String> {
-        let (mut write, mut reads, read_back, mut items) = self.mark(chain, index).await?;
+        let mut suspects = Vec::new();
+        let reason = match self.try_verify(chain, index, &mut suspects).await {
+            // Most GET requests are not writes, and that needs no explanation.
+            Err(reason) if !self.examples[index].is_get() => reason,
+            result => return result,
+        };
+
+        // An intermittent failure invalidates what was concluded from single responses.
+        for step in suspects {
+            if let Some(failure) = self.intermittent_failure(&step, &mut chain.session).await {
+                chain.is_sufficient = true;
+                return Err(failure);
+            }
+        }
+        Err(reason)
+    }
+
+    /// Repeats a request, and describes a failure after which it succeeded. A conflict or a rate
+    /// limit also follows successes, but then persists.
+    async fn intermittent_failure(
+        &mut self,
+        step: &RequestStep,
+        session: &mut ProbeSession,
+    ) -> Option<String> {
+        let mut failures = Vec::new();
+        let mut has_recovered = false;
+        for _ in 0..REPETITIONS {
+            match self.probe.write(step, session).await {
+                Ok(_) => has_recovered |= !failures.is_empty(),
+                Err(failure) => failures.push(failure),
+            }
+        }
+        let first = failures.first().filter(|_| has_recovered)?;
+        let count = failures.iter().filter(|it| *it == first).count();
+        Some(format!(
+            "it works only sometimes without faults: {first} in {count} of {REPETITIONS} attempts"
+        ))
+    }
+
+    /// Like [`Self::verify`]. Sets `suspects` to the requests whose failure may explain an error.
+    async fn try_verify(
+        &mut self,
+        chain: &mut Chain,
+        index: usize,
+        suspects: &mut Vec<RequestStep>,
+    ) -> Result<VerifiedCollection, String> {
+        let (mut write, mut reads, read_back, mut items) =
+            self.mark(chain, index, suspects).await?;
         let again = |reason: String| format!("after another login, {reason}");
         let mut session = self.repeat_login(chain).await.map_err(again)?;
 
@@ -115,6 +166,7 @@ impl<T: ApiTransport> Search<'_, T> {
         &mut self,
         chain: &mut Chain,
         index: usize,
+        suspects: &mut Vec<RequestStep>,
     ) -> Result<(RequestStep, Vec<ReadCandidate>, ReadBack, WrittenItems), String> {
         let failed =
             chain.steps.iter().filter(|(live, _)| !(200..400).contains(&live.response.status));
@@ -122,11 +174,11 @@ impl<T: ApiTransport> Search<'_, T> {
             String::from_iter(failed.map(|(live, _)| live.response.describe(&live.step) + "; "));
         let (Exchange { step: mut base, response, .. }, _) =
             chain.steps.pop().ok_or("it was not sent")?;
+        let has_errors = response.has_graphql_errors(&base);
+        let has_worked = (200..400).contains(&response.status) && !has_errors;
         let mut error = match response.status {
-            _ if response.has_graphql_errors(&base) && response.status < 400 => {
-                format!("{failed}{}", response.describe(&base))
-            }
-            200..400 => format!("{failed}it accepts a unique value in none of its fields"),
+            200..400 if has_errors => format!("{failed}{}", response.describe(&base)),
+            200..400 => format!("{failed}none of its fields can have a unique value"),
             _ => failed.trim_end_matches("; ").to_owned(),
         };
 
@@ -144,14 +196,31 @@ impl<T: ApiTransport> Search<'_, T> {
             BTreeSet::from_iter(sent.filter(|it| it.place == Place::Body).map(|it| it.value));
         let mut overwritten = Templates::new();
         let mut searches = 0;
-        for marks in markings(&base, "squall", &shared) {
+        for (position, marks) in markings(&base, "squall", &shared).into_iter().enumerate() {
             if searches == SEARCHES_MAX || marks.iter().all(|mark| overwritten.contains(mark)) {
                 continue;
             }
 
             let mut write = apply(&base, &marks);
-            let Ok(first) = self.probe.write(&write, &mut chain.session).await else { continue };
-            let Ok(second) = self.probe.write(&write, &mut chain.session).await else { continue };
+            let first = self.probe.write(&write, &mut chain.session).await;
+            if position == 0 || first.is_ok() {
+                *suspects = vec![write.clone()];
+            }
+            let responses = match first {
+                Ok(first) => {
+                    self.probe.write(&write, &mut chain.session).await.map(|it| (first, it))
+                }
+                Err(rejection) => Err(rejection),
+            };
+            let (first, second) = match responses {
+                Ok(responses) => responses,
+                Err(rejection) if position == 0 && has_worked => {
+                    error =
+                        format!("{failed}it works as given, but with unique values {rejection}");
+                    continue;
+                }
+                Err(_) => continue,
+            };
             write.statuses =
                 Some((first.status.min(second.status), first.status.max(second.status)));
             write.final_url = final_url(&first, &second);
@@ -162,6 +231,7 @@ impl<T: ApiTransport> Search<'_, T> {
             let reads = self.read_candidates(chain, index, &write, &marks, &items);
             let pauses_s: &[u64] = if searches == 0 && failed.is_empty() { &[1, 15] } else { &[1] };
             searches += 1;
+            suspects.extend(reads.first().map(|(read, _)| read.clone()));
             match self.find_read(&reads, &items, &mut chain.session, pauses_s).await {
                 Ok(read_back) => {
                     chain.is_sufficient = false;
