@@ -31,6 +31,21 @@ pub(crate) fn label(experiment: &Experiment) -> (&'static str, Option<bool>) {
 
 /// Returns why the experiment did not pass, or else its effects. Empty if there is nothing to say.
 pub(crate) fn detail(experiment: &Experiment) -> String {
+    detail_with_names(experiment, NAMES_MAX)
+}
+
+/// Like [`detail`], but names fewer requests if that is longer than `chars_max`. It omits no clause,
+/// so the result may be longer too.
+pub(crate) fn short_detail(experiment: &Experiment, chars_max: usize) -> String {
+    let full = detail(experiment);
+    if full.chars().count() <= chars_max {
+        return full;
+    }
+    let short = detail_with_names(experiment, 1);
+    if short.len() < full.len() { short } else { full }
+}
+
+fn detail_with_names(experiment: &Experiment, names_max: usize) -> String {
     let reason = experiment.reason.as_ref();
     let reason = reason.map(|it| one_line(it.lines().next().unwrap_or_default(), REASON_CHARS_MAX));
     match reason {
@@ -42,7 +57,8 @@ pub(crate) fn detail(experiment: &Experiment) -> String {
         None => {
             let calls = experiment.call_effects.iter().map(describe_call);
             let described = experiment.description.iter().map(|it| one_line(it, REASON_CHARS_MAX));
-            let all = exits(experiment).chain(calls).chain(describe_requests(experiment));
+            let all =
+                exits(experiment).chain(calls).chain(describe_requests(experiment, names_max));
             let all = all.chain(described);
             Vec::from_iter(all).join("; ")
         }
@@ -77,15 +93,15 @@ fn describe_call(CallEffect { caller, callee, behaviour }: &CallEffect) -> Strin
     }
 }
 
-/// Returns one clause for each group of requests with the same effect. It is expected that all requests wait
-/// for a service that they call, and that the others work. Those alone have no clause.
-fn describe_requests(experiment: &Experiment) -> Vec<String> {
+/// Returns one clause for each group of requests with the same effect. Requests that work have none,
+/// and neither have those that all wait for a service that they call.
+fn describe_requests(experiment: &Experiment, names_max: usize) -> Vec<String> {
     let is_expected_wait = |it: &RequestEffect| {
         matches!(it.impact, RequestImpact::Waits { is_partial: false, .. }) && !it.is_independent
     };
-    let mut effects =
-        Vec::from_iter(experiment.request_effects.iter().filter(|it| !is_expected_wait(it)));
-    if effects.iter().all(|it| it.impact == RequestImpact::Works) {
+    let mut effects = Vec::from_iter(&experiment.request_effects);
+    effects.retain(|it| it.impact != RequestImpact::Works && !is_expected_wait(it));
+    if effects.is_empty() {
         return Vec::new();
     }
 
@@ -99,7 +115,7 @@ fn describe_requests(experiment: &Experiment) -> Vec<String> {
             && group[0].impact == RequestImpact::Fails;
         let has_recovered = is_all && group.len() > 1 && experiment.verdict == Verdict::Passed;
         let suffix = if has_recovered { " temporarily" } else { "" };
-        format!("{} {}{suffix}", subject(group, is_all), predicate(experiment, group))
+        format!("{} {}{suffix}", subject(group, is_all, names_max), predicate(experiment, group))
     }));
     if experiment.recovery_us >= RECOVERY_MIN_US {
         clauses.push(format!(
@@ -115,13 +131,13 @@ fn is_indirect(effect: &RequestEffect) -> bool {
     effect.is_independent && effect.impact != RequestImpact::Works
 }
 
-fn subject(group: &[&RequestEffect], is_all: bool) -> String {
+fn subject(group: &[&RequestEffect], is_all: bool, names_max: usize) -> String {
     let names = BTreeSet::from_iter(group.iter().map(|it| one_line(&it.name, REASON_CHARS_MAX)));
     let names = Vec::from_iter(names);
     match &names[..] {
         [_, _, ..] if is_all => "all requests".to_owned(),
-        [one, other] => format!("{one} and {other}"),
-        _ => list_names(names.into_iter(), NAMES_MAX),
+        [one, other] if names_max > 1 => format!("{one} and {other}"),
+        _ => list_names(names.into_iter(), names_max),
     }
 }
 
@@ -178,9 +194,23 @@ mod tests {
     }
 
     #[test]
+    fn long_line_names_fewer_requests() {
+        let effects = [("/accounts", Fails), ("/orders", Fails), ("/stock", Fails), ("/", Works)];
+        let effects = effects.map(|(path, impact)| RequestEffect {
+            name: format!("GET {path}"),
+            impact,
+            is_independent: false,
+        });
+        let request_effects = effects.into();
+        let one = Experiment { verdict: Verdict::Passed, request_effects, ..Experiment::default() };
+        assert_eq!(short_detail(&one, 42), "GET /accounts, GET /orders and 1 more fail");
+        assert_eq!(short_detail(&one, 41), "GET /accounts and 2 more fail");
+    }
+
+    #[test]
     fn line_names_failures_and_unexpected_waits() {
         let waits = Waits { latency_us: 4_900_000, is_partial: false };
-        assert_eq!(line(&[(Works, true), (Fails, false)]), "GET /b fails; GET /a works");
+        assert_eq!(line(&[(Works, true), (Fails, false)]), "GET /b fails");
         assert_eq!(
             line(&[(waits, true), (waits, false)]),
             "GET /a waits up to 4.9 s, although it does not call recs"

@@ -23,6 +23,11 @@ use crate::{checks, dump, experiments, headline, phases, replay};
 /// Names up to this length are aligned.
 const NAME_WIDTH_MAX: usize = 44;
 
+/// The width that the line of an experiment should not exceed, and the part of it that the label and
+/// the spaces around the name take.
+const EXPERIMENT_COLUMNS: usize = 120;
+const EXPERIMENT_MARGIN: usize = 11;
+
 /// Maximum number of lines of notes, unless they are the only evidence of a run that did not pass.
 const NOTE_LINES_MAX: usize = 2;
 const EVIDENCE_LINES_MAX: usize = 12;
@@ -111,7 +116,14 @@ impl<W: Write> TextReport<W> {
         let (label, passed) = experiments::label(experiment);
         let style = mark(passed).0;
         let name = one_line(&experiment.name, usize::MAX);
-        let detail = experiments::detail(experiment) + if is_repeated { " (as above)" } else { "" };
+
+        let available = EXPERIMENT_COLUMNS - EXPERIMENT_MARGIN;
+        let chars_max = available.saturating_sub(width.max(name.chars().count()));
+        let suffix = if is_repeated { " (as above)" } else { "" };
+        let detail = experiments::short_detail(experiment, chars_max) + suffix;
+        // The alignment is given up if that makes the line fit.
+        let rest = available.saturating_sub(detail.chars().count());
+        let width = if name.chars().count() <= rest { width.min(rest) } else { width };
         let line = format!("  {style}{label:5}{style:#} {name:width$}   {detail}");
         writeln!(self.out, "{}", line.trim_end())?;
         self.out.flush()
