@@ -23,6 +23,16 @@ const BURST: Duration = Duration::from_millis(40);
 
 const BURST_PAUSE: Duration = Duration::from_millis(1);
 
+/// How long before a fault the burst begins that fills the queues. An idle consumer receives only the
+/// first message of a burst, so it holds a batch only after it has processed that one. This suits
+/// consumers that take about 60 to 500 ms per message. It must be less than [`LEAD`].
+const BACKLOG_LEAD: Duration = Duration::from_millis(550);
+
+/// The duration of that burst, and the pause between its writes. Up to 25 writes per client fill a
+/// batch for each of two consumers, and a slow consumer can still catch up.
+const BACKLOG_BURST: Duration = Duration::from_millis(150);
+const BACKLOG_PAUSE: Duration = Duration::from_millis(6);
+
 /// The time after the last step, in addition to the startup of its targets.
 const TAIL: Duration = Duration::from_millis(500);
 
@@ -119,7 +129,7 @@ impl ExperimentPlanner<'_> {
         duration: Duration,
         restarted: &[String],
     ) -> ScenarioPhase {
-        let start = LEAD + round_up(self.found.latency * 2, TENTH);
+        let start = self.fault_start();
         let steps = steps.into_iter().map(|it| ScenarioStep { at: start + it.at, ..it });
         let length = start + duration + self.unobserved_startup(restarted) + TAIL;
         let mut phase = experiment(name, PhaseLength::For(length));
@@ -128,6 +138,20 @@ impl ExperimentPlanner<'_> {
         phase.steps.extend(self.set_writers(start, |it| it.restored()));
         phase.steps.sort_by_key(|it| it.at);
         phase
+    }
+
+    /// Adds an earlier burst of writes to an experiment of [`Self::interrupting`], so that the
+    /// consumers of a queue have unfinished messages at the fault.
+    pub(crate) fn with_backlog(&self, mut phase: ScenarioPhase) -> ScenarioPhase {
+        let start = self.fault_start() - BACKLOG_LEAD;
+        phase.steps.extend(self.set_writers(start, |it| it.with(pause(BACKLOG_PAUSE))));
+        phase.steps.extend(self.set_writers(start + BACKLOG_BURST, |it| it.restored()));
+        phase.steps.sort_by_key(|it| it.at);
+        phase
+    }
+
+    fn fault_start(&self) -> Duration {
+        LEAD + round_up(self.found.latency * 2, TENTH)
     }
 
     /// Returns the step that changes the load of the writers, if there are any.

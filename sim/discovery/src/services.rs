@@ -42,7 +42,33 @@ impl ExperimentPlanner<'_> {
                 &target.services,
             )
         });
+        // All kills get the backlog, because the members of a group must have the same steps.
+        let has_queue = self.targets().iter().any(|it| self.may_consume_queue(it));
+        let kills = kills.map(|phase| if has_queue { self.with_backlog(phase) } else { phase });
         kills.map(|phase| self.with_high_rate(phase)).collect()
+    }
+
+    /// Returns true for an application that receives no requests, and calls a service that an
+    /// independent application calls too, as a consumer and a producer call their broker.
+    fn may_consume_queue(&self, target: &Target<'_>) -> bool {
+        let calls = &self.found.calls;
+        let name = &target.unit.name;
+        let is_called = calls.iter().any(|(_, callee)| callee == name);
+        if is_called
+            || self.found.is_reached(name)
+            || !software::is_application(self.plan, target.unit)
+        {
+            return false;
+        }
+
+        let is_producer = |other: &String| {
+            let unit = self.plan.outline.unit(other);
+            unit.is_some_and(|it| software::is_application(self.plan, it))
+                && !target.services.contains(other)
+                && !calls.contains(&(name.clone(), other.clone()))
+        };
+        let mut brokers = calls.iter().filter(|(caller, _)| caller == name);
+        brokers.any(|(_, broker)| calls.iter().any(|(from, to)| to == broker && is_producer(from)))
     }
 
     /// Partitions one replica of each service from its callers, and a member of a cluster from all hosts.

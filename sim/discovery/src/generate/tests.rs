@@ -156,6 +156,28 @@ fn independent_services_are_killed_together_and_can_be_selected_alone() {
 }
 
 #[test]
+fn kills_follow_a_backlog_only_if_a_service_may_consume_a_queue() {
+    let plan = plan(&HEAD.replace("compose.yaml", "checked.yaml"));
+    let times_ms = |calls: &str, goal: Goal| {
+        let mut probes = probes(WRITES);
+        probes.discovery.as_mut().unwrap().calls = serde_json::from_str(calls).unwrap();
+        let scenario = generated(&plan, &probes, goal);
+        Vec::from_iter(phase(&scenario, "kill worker").steps.iter().map(|it| it.at.as_millis()))
+    };
+
+    let queue = r#"[["api", "cache"], ["worker", "cache"]]"#;
+    assert_eq!(times_ms(queue, SIMULATION), [150, 300, 660, 700, 700]);
+    // Without permission, there are no writers.
+    assert_eq!(times_ms(queue, REAL), [700]);
+    for calls in [
+        r#"[["api", "db"], ["worker", "cache"]]"#,
+        r#"[["api", "worker"], ["api", "cache"], ["worker", "cache"]]"#,
+    ] {
+        assert_eq!(times_ms(calls, SIMULATION), [660, 700, 700], "{calls}");
+    }
+}
+
+#[test]
 fn outage_skips_only_the_health_checks_of_services_that_it_cannot_affect() {
     let plan = plan(&HEAD.replace("compose.yaml", "checked.yaml"));
     let scenario = generated(&plan, &probes(WRITES), SIMULATION);
