@@ -115,6 +115,7 @@ pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_re
             result.blames.extend(run.requests.iter().position(|request| *request == *first));
         }
         squall_record::Invariant {
+            evidence: Vec::new(),
             help: None,
             name: one.name().to_owned(),
             passed: result.passed,

@@ -64,6 +64,11 @@ pub(crate) fn describe(found: &Discovery, written: &Scenario) -> String {
 /// Returns `Writes with POST /orders, reads with GET /orders.`
 fn requests(found: &Discovery) -> String {
     let collections = &found.workload.collections;
+    let mut flow = found.workload.flow_writes.clone();
+    flow.dedup();
+    if flow.len() > collections.len() {
+        return format!("Checks the effects of {}.", list_names(flow.into_iter(), NAMED_MAX));
+    }
     let writes = list_names(collections.iter().map(|(write, _)| &**write), NAMED_MAX);
     let reads = list_names(collections.iter().map(|(_, read)| &**read), NAMED_MAX);
     if !writes.is_empty() {

@@ -8,6 +8,7 @@ use squall_scenario::ScenarioPlan;
 
 use crate::entry::{self, EntryPoint, is_valid_path};
 use crate::probe::{ProbeResults, Prober};
+use crate::transport::EntryRouter;
 
 /// Maximum number of paths that are requested to choose among entry points.
 const PATHS_MAX: usize = 8;
@@ -136,9 +137,17 @@ impl Prober<'_> {
         let reads = Vec::from_iter(reads.map(|path| path.path.clone()));
         let origin = &entry.origin;
         let variables = self.variables;
-        let transport = &mut self.transport(index);
+        let others = all
+            .iter()
+            .filter(|one| located[&one.origin] != index && one.request.response.is_none());
+        let others = Vec::from_iter(
+            others.map(|one| with_host(&one.request, &self.entries[located[&one.origin]], entry)),
+        );
+        let indices = [index].into_iter().chain(located.values().copied());
+        let transport = &mut EntryRouter(indices.map(|index| self.transport(index)).collect());
+        let reads = (&reads[..], &others[..]);
         let mut workload =
-            squall_learn::derive_from_examples(origin, &examples, &reads, variables, transport)
+            squall_learn::derive_from_examples(origin, &examples, reads, variables, transport)
                 .await;
 
         let ExampleOrigin { host, port, .. } = &main.origin;
@@ -147,7 +156,7 @@ impl Prober<'_> {
             workload.notes.insert(0, note);
         }
 
-        let is_verified = !main.is_write() || !workload.invariants.is_empty();
+        let is_verified = !main.is_write() || workload.checks_writes();
         let reasons = Vec::from_iter(workload.unchecked.iter().map(ToString::to_string)).join("; ");
         let failure = format!("no write example could be verified: {reasons}");
 
@@ -210,6 +219,19 @@ pub(crate) fn candidates(entries: &[EntryPoint], origin: &ExampleOrigin) -> Vec<
 fn has_address(entry: &EntryPoint, ExampleOrigin { host, port, .. }: &ExampleOrigin) -> bool {
     let has_port = entry.target_port == *port || entry.origin.ends_with(&format!(":{port}"));
     entry.origin.ends_with(&format!("//{host}:{port}")) || (has_port && entry.names.contains(host))
+}
+
+/// Returns the origin of `entry`, and the request with the `Host` header that replaces the one of `main`.
+fn with_host(
+    request: &ExampleRequest,
+    entry: &EntryPoint,
+    main: &EntryPoint,
+) -> (String, ExampleRequest) {
+    let mut request = with_origin(request, entry);
+    let (_, address) = entry.origin.split_once("://").unwrap_or_default();
+    let host = entry.host.clone().or(main.host.as_ref().map(|_| address.to_owned()));
+    request.headers.extend(host.map(|host| ("host".to_owned(), host)));
+    (entry.origin.clone(), request)
 }
 
 /// Replaces the origin in `Origin` and `Referer`, which servers compare with `Host` to detect CSRF.

@@ -24,7 +24,7 @@ const BURST: Duration = Duration::from_millis(40);
 const BURST_PAUSE: Duration = Duration::from_millis(1);
 
 /// How long before a fault the burst begins that fills the queues. An idle consumer receives only the
-/// first message of a burst, so it holds a batch only after it has processed that one. This suits
+/// first message of a burst, so it holds a batch only after it has processed that one. This works for
 /// consumers that take about 60 to 500 ms per message. It must be less than [`LEAD`].
 const BACKLOG_LEAD: Duration = Duration::from_millis(550);
 
@@ -164,7 +164,7 @@ impl ExperimentPlanner<'_> {
         let may_add_writes = self.is_simulated || self.plan.permissions.allows_writes;
         let is_writer = |client: &ScenarioClient| {
             let is_own = self.plan.scenario.clients.iter().any(|it| it.name.value == *client.name);
-            let writes = client.requests().any(|request| !request.method.is_safe());
+            let writes = client.requests().any(|request| !request.is_read());
             self.found.workload.writers.contains(&client.name)
                 || (is_own && writes && may_add_writes)
         };
@@ -175,7 +175,7 @@ impl ExperimentPlanner<'_> {
 
     /// Returns true if a check may depend on the values that the load writes.
     pub(crate) fn may_write(&self) -> bool {
-        !self.found.workload.collections.is_empty() || self.plan.scenario.has_own_load()
+        self.found.workload.checks_writes() || self.plan.scenario.has_own_load()
     }
 
     /// Returns the longest startup time of those of these services that no request reaches. The runner waits for the

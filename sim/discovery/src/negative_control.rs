@@ -19,7 +19,7 @@ impl Discovery {
             && written.invariants.is_empty()
             && !self.has_examples;
         let is_proven = self.needs_datastores
-            || !self.workload.collections.is_empty()
+            || self.workload.checks_writes()
             || written.invariants.iter().any(|it| it.checks_history())
             || written.negative_control.is_some()
             || has_only_command;

@@ -182,7 +182,7 @@ impl Prober<'_> {
                 let writes = UncheckedRequest::new("the writes of the OpenAPI document", reason);
                 results.workload.unchecked.push(writes);
             }
-            if results.workload.invariants.is_empty() {
+            if !results.workload.checks_writes() {
                 results.write_failure =
                     self.failures.lock().first().or(results.write_failure.take());
             }

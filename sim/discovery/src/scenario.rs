@@ -6,7 +6,7 @@ use std::time::Duration;
 use squall_fault::disk::UnsyncedDiscard;
 use squall_host::Diagnostics;
 use squall_record::UncheckedRequest;
-use squall_scenario::file::{ExitRule, ScenarioClient, ScenarioPhase};
+use squall_scenario::file::{ExitRule, ScenarioClient, ScenarioPhase, template};
 use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::experiment::{ExperimentPlanner, SECOND, round_up};
@@ -38,6 +38,23 @@ impl Discovery {
         // Generated faults and the steps of a deployment can be short.
         let has_high_rate = explores || written.system.version.is_some();
         let (mut clients, mut invariants) = clients::all(plan, found, has_high_rate)?;
+        let mut unchecked_requests = found.workload.unchecked.clone();
+        if written.system.version.is_some() {
+            let flows = Vec::from_iter(clients.extract_if(.., |it| it.effects.is_some()));
+            let is_collected = |name: &String| {
+                found
+                    .workload
+                    .collections
+                    .iter()
+                    .any(|(write, _)| template::fill(write, |_| Some("{id}")) == *name)
+            };
+            let writes = flows
+                .iter()
+                .flat_map(ScenarioClient::checked_writes)
+                .filter(|(_, name)| !is_collected(name));
+            let reason = "an upgrade is tested only with writes that create items";
+            unchecked_requests.extend(writes.map(|(_, name)| UncheckedRequest::new(name, reason)));
+        }
         let is_taken = |own: &&ScenarioClient| clients.iter().any(|it| it.name.value == *own.name);
         if let Some(ScenarioClient { name, .. }) = written.clients.iter().find(is_taken) {
             let message = format!("a client of the examples is also named `{}`", name.value);
@@ -73,7 +90,7 @@ impl Discovery {
             clients,
             phases,
             invariants,
-            unchecked_requests: found.workload.unchecked.clone(),
+            unchecked_requests,
             roles: written.roles.iter().cloned().chain(roles).collect(),
             ..written.clone()
         };
@@ -143,7 +160,13 @@ impl Discovery {
         let writes = workload.collections.into_iter().map(|(write, read)| {
             UncheckedRequest::new(format!("{write} with its read {read}"), reason)
         });
-        found.workload.unchecked = writes.chain(workload.unchecked).collect();
+        let mut unchecked = Vec::from_iter(writes);
+        let mut others = workload.flow_writes;
+        others.retain(|write| {
+            unchecked.iter().all(|it| !it.request.starts_with(&format!("{write} ")))
+        });
+        unchecked.extend(others.into_iter().map(|write| UncheckedRequest::new(write, reason)));
+        found.workload.unchecked = [unchecked, workload.unchecked].concat();
         found
     }
 }
@@ -164,6 +187,7 @@ impl ExperimentPlanner<'_> {
         all.extend(others.iter().flat_map(|target| self.kills(target)));
         all.extend(self.partitions());
         all.extend(self.call_faults());
+        all.extend(self.write_trials());
         all.extend(self.redeploy(&redeployed));
         all.extend(self.restarts_without_dependencies());
         if self.is_simulated {

@@ -145,3 +145,18 @@ impl ApiTransport for EntryTransport<'_> {
 fn is_server_error(request: &FailedRequest) -> bool {
     !matches!(request.result, HttpResult::Status(..500))
 }
+
+/// Sends each request to the first of its entry points that has the request's origin.
+pub(crate) struct EntryRouter<'a>(pub(crate) Vec<EntryTransport<'a>>);
+
+impl ApiTransport for EntryRouter<'_> {
+    async fn send(&mut self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+        let url = request.uri().to_string();
+        let index = self.0.iter().position(|it| url.starts_with(&format!("{}/", it.entry.origin)));
+        self.0[index.unwrap_or(0)].send(request).await
+    }
+
+    fn start_activity(&mut self, activity: ProbeActivity) {
+        self.0[0].start_activity(activity);
+    }
+}

@@ -43,10 +43,10 @@ pub(crate) fn add_reads(
                 }
                 "a GraphQL query is sent only to check a write".to_owned()
             }
+            _ if found.workload.read_paths.contains(&request.path) => continue,
             _ if request.method != http::Method::GET => {
                 format!("{} requests are not sent", request.method)
             }
-            _ if found.workload.read_paths.contains(&request.path) => continue,
             _ if is_load && !has_headers => continue,
             _ if is_load => "it is sent without its headers".to_owned(),
             _ if request.response.is_some() => {

@@ -105,6 +105,18 @@ pub(crate) fn find(
 }
 
 impl ExperimentPlanner<'_> {
+    /// Returns one experiment for each write of the clients with `effects`, unless the user's scenario has it.
+    pub(crate) fn write_trials(&self) -> Vec<ScenarioPhase> {
+        let own =
+            Vec::from_iter(self.plan.scenario.phases.iter().filter_map(|it| it.length.write()));
+        let mut writes = Vec::from_iter(self.clients.iter().flat_map(|it| it.checked_writes()));
+        let may_write = self.is_simulated || self.plan.permissions.allows_writes;
+        writes.retain(|(_, name)| may_write && own.iter().all(|it| it.value != *name));
+        let all = writes.into_iter();
+        all.map(|(_, name)| experiment(&format!("check {name}"), PhaseLength::Write(name.into())))
+            .collect()
+    }
+
     /// Returns the experiments in which one call of a write fails at a time. The calls between the same
     /// services share an experiment.
     pub(crate) fn call_faults(&self) -> Vec<ScenarioPhase> {

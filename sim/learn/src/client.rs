@@ -52,6 +52,8 @@ pub(crate) enum ClientRole {
         add: MarkedWrite,
         think_time: Duration,
     },
+    /// Sends these requests only to check the effects of the writes among them.
+    Effects(Vec<RequestStep>),
     /// Writes with several users at the same time.
     ConcurrentWriter(MarkedWrite),
     /// Reads the values at `path` of all items. It adds an item first, because its read may need the
@@ -87,7 +89,9 @@ impl DerivedClient {
         }
 
         let pause = match self.role {
-            ClientRole::User(_) | ClientRole::Reader { .. } => READ_THINK_TIME,
+            ClientRole::User(_) | ClientRole::Reader { .. } | ClientRole::Effects(_) => {
+                READ_THINK_TIME
+            }
             ClientRole::Writer { think_time, .. } => think_time,
             ClientRole::ConcurrentWriter(_) => client::PAUSE_MIN,
         };
@@ -102,7 +106,7 @@ impl DerivedClient {
         client.strict = self.is_strict;
         client.ignore_status = self.ignored_statuses.iter().copied().map(status_range).collect();
 
-        if !matches!(self.role, ClientRole::User(_)) {
+        if !matches!(self.role, ClientRole::User(_) | ClientRole::Effects(_)) {
             // Some servers respond with 400 or 404 to an error that follows the commit.
             client.no_effect = vec![StatusRange(429, 429)];
         }
@@ -117,6 +121,10 @@ impl DerivedClient {
                 client.share_login = true;
             }
             ClientRole::Reader { .. } => client.idle = true,
+            ClientRole::Effects(_) => {
+                client.idle = true;
+                client.effects = Some(client::EffectSettings::default());
+            }
         }
 
         for name in client.placeholder_names() {
@@ -134,6 +142,9 @@ impl ClientRole {
         let mut flow = Vec::new();
         match self {
             Self::User(read) => _ = push_step(&mut flow, origin, read)?,
+            Self::Effects(steps) => {
+                steps.iter().try_for_each(|step| push_step(&mut flow, origin, step).map(drop))?;
+            }
             Self::Writer { add, .. } | Self::ConcurrentWriter(add) => {
                 push_write(&mut flow, origin, add)?;
             }
@@ -186,7 +197,8 @@ fn push_step<'a>(
 }
 
 fn request(origin: &HttpUrl, step: &RequestStep) -> Result<FlowRequest, InvalidValue> {
-    let url = client::absolute_url(&step.url, Some(origin))?;
+    let other = step.origin.as_deref().map(str::parse).transpose()?;
+    let url = client::absolute_url(&step.url, Some(other.as_ref().unwrap_or(origin)))?;
     let mut request = FlowRequest::new(step.method.clone(), url.into());
     for (name, value) in &step.headers {
         request.headers.push(client::header(name, value)?);

@@ -7,7 +7,7 @@ use squall_record::UncheckedRequest;
 use crate::ApiTransport;
 use crate::names::{is_idempotency_key, is_in, words};
 use crate::probe::{ApiProbe, ProbeResponse, ProbeSession};
-use crate::read_back::{ReadBack, WrittenItems};
+use crate::read_back::{MarkerPath, ReadBack, WrittenItems};
 use crate::status::{self, FinalStatus};
 use crate::step::RequestStep;
 
@@ -20,7 +20,7 @@ const USED_MAX: usize = 4;
 
 /// The reason for which an update or a delete is not checked.
 pub(crate) const NOT_A_CREATION: &str =
-    "taken for an update or a delete, which the experiments do not send";
+    "it is an update or a delete, and no read shows its effect on a fresh item";
 
 /// The number of items to write, which exceeds common default page sizes.
 const ITEM_COUNT: usize = 26;
@@ -48,6 +48,8 @@ pub enum ProbeActivity {
 pub(crate) struct VerifiedCollection {
     /// A unique name of letters, digits and `-`.
     pub(crate) name: String,
+    /// The route of its example, or the name of its operation.
+    pub(crate) route: String,
     pub(crate) login: Vec<RequestStep>,
     pub(crate) write: RequestStep,
     /// Text that the body of a successful write contains.
@@ -63,6 +65,8 @@ pub(crate) struct VerifiedCollection {
     pub(crate) lag: Duration,
     pub(crate) items: WrittenItems,
     pub(crate) status: Option<FinalStatus>,
+    /// The reads at other entry points that return each marker at least once.
+    pub(crate) deliveries: Vec<(RequestStep, MarkerPath)>,
 }
 
 impl VerifiedCollection {
@@ -87,7 +91,9 @@ impl VerifiedCollection {
             read_back,
             lag,
             items,
+            route: String::new(),
             status: None,
+            deliveries: Vec::new(),
         }
     }
 }

@@ -17,6 +17,8 @@ pub enum DerivedInvariant {
         allow_duplicates: bool,
         allow_retry_duplicates: bool,
     },
+    /// A [`SetInvariant`] with `allow_redelivery`.
+    Delivered { clients: Vec<String>, lag: Duration },
     /// See [`FinishesInvariant`]. Without `within`, its default applies.
     Finishes {
         clients: Vec<String>,
@@ -37,9 +39,18 @@ impl From<DerivedInvariant> for Invariant {
                     allow_duplicates,
                     allow_preexisting: true,
                     allow_retry_duplicates,
+                    allow_redelivery: false,
                     allow_truncated_reads: true,
                 })
             }
+            DerivedInvariant::Delivered { clients, lag } => Self::from(SetInvariant {
+                of: SingleOrMany(clients),
+                lag: Some(Time(lag)),
+                allow_preexisting: true,
+                allow_redelivery: true,
+                allow_truncated_reads: true,
+                ..SetInvariant::default()
+            }),
             DerivedInvariant::Finishes { clients, id, field, value, within } => {
                 let within = within.map_or(FinishesInvariant::default().within, Time);
                 Self::from(FinishesInvariant {

@@ -6,13 +6,14 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`source`] | reads examples from curl commands, HAR files and recorded traffic |
+//! | [`source`] | reads examples from curl commands, Postman collections, HAR files and recorded traffic |
 //! | `openapi` | suggests requests from an OpenAPI document |
 //! | `example`, `replay` | suggest requests from examples |
 //! | `step`, `probe` | request templates, and sending them |
 //! | `json`, `names`, `url` | search responses, classify names, and resolve links |
 //! | `access` | how clients authenticate |
 //! | `collection`, `read_back` | verify that a read returns every write |
+//! | `flow` | the requests whose effects are checked |
 //! | `status` | finds the field that shows that an item is finished |
 //! | `workload` | selects the clients and invariants for the verified requests |
 //! | `client`, `invariant` | their serializable forms, and the conversion to those of a scenario |
@@ -25,6 +26,7 @@ mod access;
 mod client;
 mod collection;
 mod example;
+mod flow;
 mod invariant;
 mod json;
 mod names;
@@ -75,6 +77,9 @@ pub struct DerivedWorkload {
     pub invariants: Vec<DerivedInvariant>,
     /// The write and the read of each collection, as in `POST /orders`.
     pub collections: Vec<(String, String)>,
+    /// The writes whose effects one of `write_clients` checks.
+    #[serde(default)]
+    pub flow_writes: Vec<String>,
     /// The names of the clients whose writes `invariants` check.
     pub writers: Vec<String>,
     /// The names of the idle clients whose users write at the same time.
@@ -94,6 +99,11 @@ pub struct DerivedWorkload {
 }
 
 impl DerivedWorkload {
+    /// Returns true if an invariant or a client checks a write.
+    pub fn checks_writes(&self) -> bool {
+        !self.invariants.is_empty() || !self.flow_writes.is_empty()
+    }
+
     /// Returns `base` with its clients and invariants replaced by the derived ones. The clients
     /// that change nothing are first.
     ///

@@ -7,8 +7,9 @@
 //! | `body`, `pattern` | generate values from schemas |
 //! | `auth`, `credentials` | find a way to log in |
 //! | `writes`, `references`, `reads` | find writes, and reads that return all of them |
+//! | `flow` | finds the updates and the delete of a written item |
 //!
-//! Out of scope: updates and deletes, multipart bodies, collections below another item, and logins
+//! Out of scope: multipart bodies, collections below another item, and logins
 //! that need a browser, an email or a CSRF token.
 
 mod auth;
@@ -16,6 +17,7 @@ mod body;
 mod credentials;
 mod document;
 mod find;
+mod flow;
 mod pattern;
 mod reads;
 mod references;
@@ -48,11 +50,17 @@ pub async fn derive(
     let candidates = writes::candidates(document);
     let access = auth::authenticate(document, &candidates, &mut probe, &mut notes).await;
     let mut unchecked = Vec::new();
-    let collections =
+    let (collections, flows) =
         writes::verify_all(document, &candidates, &access, &mut probe, &mut unchecked).await;
     let source =
         WorkloadSource { name: &document.source, origin: &document.origin, is_strict: true };
-    let workload =
-        workload::build(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
+    let workload = workload::build(
+        &source,
+        &access,
+        (&collections, flows),
+        probe.is_rate_limited,
+        notes,
+        unchecked,
+    );
     DerivedWorkload { anomalies: probe.anomalies, ..workload }
 }

@@ -20,7 +20,7 @@ pub(crate) const FIRST_ID: u64 = 90_001;
 
 const REQUESTS_MAX: usize = 3000;
 
-/// The total time that may be spent waiting for writes to appear and for rate limits.
+/// The total time that may be spent waiting for marked writes to appear and for rate limits.
 const WAIT_MAX: Duration = Duration::from_secs(220);
 
 /// A connection to the system, with limits on the whole discovery.
@@ -28,6 +28,8 @@ pub(crate) struct ApiProbe<'a, T> {
     pub(crate) environment: &'a BTreeMap<String, String>,
     /// Whether any response had status 429.
     pub(crate) is_rate_limited: bool,
+    /// Whether a write has failed only sometimes.
+    pub(crate) is_unreliable: bool,
     /// See [`crate::DerivedWorkload::anomalies`].
     pub(crate) anomalies: Vec<String>,
     /// Whether a list has contained duplicates that its pagination cannot explain.
@@ -126,6 +128,7 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
         Self {
             environment,
             is_rate_limited: false,
+            is_unreliable: false,
             anomalies: Vec::new(),
             has_duplicates: false,
             origin,
@@ -232,8 +235,9 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
     ) -> Option<Request<Vec<u8>>> {
         let scope = Scope { environment: self.environment, variables: &session.variables, id };
         let url = scope.text(&step.url);
-        let mut request =
-            Request::builder().method(&step.method).uri(format!("{}{url}", self.origin));
+        let mut request = Request::builder()
+            .method(&step.method)
+            .uri(format!("{}{url}", step.origin.as_deref().unwrap_or(self.origin)));
         request = request.header(header::ACCEPT, step.header("accept").unwrap_or("*/*"));
 
         // These are combined with defaults.

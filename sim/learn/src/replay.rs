@@ -3,10 +3,13 @@
 
 mod chain;
 mod confirmation;
+mod deliveries;
+mod effects;
 mod exchange;
 mod fields;
 mod flows;
 mod reads;
+mod references;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -20,8 +23,10 @@ use crate::access::ApiAccess;
 use crate::collection::{self, NOT_A_CREATION, TRIED_MAX, VerifiedCollection};
 use crate::names::is_in;
 use crate::probe::{ApiProbe, ProbeResponse};
+use crate::step::RequestStep;
 use crate::workload::{self, WorkloadSource};
 use crate::{ApiTransport, DerivedWorkload, ExampleRequest};
+use effects::Omissions;
 use exchange::Exchange;
 use flows::is_token;
 use usage::{Attempt, ExampleUsage};
@@ -30,15 +35,17 @@ use usage::{Attempt, ExampleUsage};
 const REQUESTS_MAX: usize = 1500;
 
 /// Like [`crate::derive`], for the `given` examples in recorded order. `known_reads` are paths that work.
+/// `elsewhere` has the reads at other entry points, each with its origin.
 pub async fn derive_from_examples(
     origin: &str,
     given: &[ExampleRequest],
-    known_reads: &[String],
+    (known_reads, elsewhere): (&[String], &[(String, ExampleRequest)]),
     variables: &BTreeMap<String, String>,
     transport: &mut impl ApiTransport,
 ) -> DerivedWorkload {
+    let mut all = Vec::from_iter(given.iter().filter_map(|one| Exchange::parse(one, variables)));
     let mut examples =
-        Vec::from_iter(given.iter().filter_map(|one| Exchange::parse(one, variables)));
+        Vec::from_iter(all.iter().filter(|it| it.step.method != Method::DELETE).cloned());
     let mut writes = candidates(&examples);
     if let Some(first) = writes.first_mut() {
         *first = add_read_credentials(&mut examples, *first);
@@ -54,7 +61,8 @@ pub async fn derive_from_examples(
             Some(reason) => Attempt::Skipped(reason),
             None => match search.learn(index).await {
                 Ok(collection) => {
-                    collection::push(&mut verified, collection);
+                    let route = examples[index].route.clone();
+                    collection::push(&mut verified, VerifiedCollection { route, ..collection });
                     Attempt::Verified
                 }
                 Err(reason) => Attempt::Failed(reason),
@@ -74,17 +82,44 @@ pub async fn derive_from_examples(
         }
     }
 
-    let Search { mut probe, access, .. } = search;
     let mut unchecked = Vec::new();
-    let collections = collection::retain(verified, &mut probe, &mut unchecked).await;
-    let usage = ExampleUsage::new(given, variables, &attempts, &collections);
+    let mut collections = collection::retain(verified, &mut search.probe, &mut unchecked).await;
+
+    let other_reads = Vec::from_iter(elsewhere.iter().filter_map(|(origin, read)| {
+        Some(RequestStep { origin: Some(origin.clone()), ..Exchange::parse(read, variables)?.step })
+    }));
+    search.find_deliveries(&mut collections, &other_reads).await;
+
+    all.retain(|it| !write_paths.contains(&it.step.url));
+    let mut search = Search { examples: &all, ..search };
+    let mut omissions = Omissions::new();
+    let flow = if search.probe.is_rate_limited {
+        Err("the trials would exceed the rate limit".to_owned())
+    } else if search.probe.is_unreliable {
+        // The retries of the trials would hide the error.
+        Err("a request fails sometimes without a fault".to_owned())
+    } else {
+        search.learn_flow(&collections, &other_reads, &mut omissions).await
+    };
+    if let Err(reason) = &flow {
+        for VerifiedCollection { route, .. } in &collections {
+            omissions.entry(route.clone()).or_insert_with(|| reason.clone());
+        }
+    }
+    let flow = flow.ok();
+
+    let Search { probe, access, .. } = search;
+    let usage =
+        ExampleUsage::new(given, variables, (&attempts, &omissions), &collections, flow.as_ref());
     unchecked.extend(usage.unchecked);
+    let mut read_paths = [usage.read_paths, write_paths.clone()].concat();
+    read_paths.extend(elsewhere.iter().filter(|_| flow.is_some()).map(|(_, it)| it.path.clone()));
 
     let notes = collections.iter().filter_map(login_note).collect();
     let source = WorkloadSource { name: "the examples", origin, is_strict: false };
+    let found = (&collections[..], Vec::from_iter(flow));
     let workload =
-        workload::build(&source, &access, &collections, probe.is_rate_limited, notes, unchecked);
-    let read_paths = [usage.read_paths, write_paths.clone()].concat();
+        workload::build(&source, &access, found, probe.is_rate_limited, notes, unchecked);
     DerivedWorkload { anomalies: probe.anomalies, write_paths, read_paths, ..workload }
 }
 
@@ -116,7 +151,7 @@ impl<T: ApiTransport> Search<'_, T> {
 fn candidates(examples: &[Exchange]) -> Vec<usize> {
     let mut routes = BTreeSet::new();
     let mut all = Vec::from_iter(0..examples.len());
-    all.retain(|index| !examples[*index].is_get() && routes.insert(&examples[*index].route));
+    all.retain(|index| !examples[*index].step.is_read() && routes.insert(&examples[*index].route));
     if all.iter().any(|index| is_likely(&examples[*index])) {
         all.retain(|index| is_likely(&examples[*index]));
     }
@@ -134,7 +169,7 @@ fn is_likely(write: &Exchange) -> bool {
 /// of the write with them after any login. Returns the index of the write to verify.
 fn add_read_credentials(examples: &mut Vec<Exchange>, index: usize) -> usize {
     let write = &examples[index];
-    let read = examples[index..].iter().rfind(|one| one.is_get() && one.is_given());
+    let read = examples[index..].iter().rfind(|one| one.step.is_read() && one.is_given());
     let Some(read) = read.map(|one| &one.step) else { return index };
     let mut step = write.step.clone();
     let missing = read.headers.iter().filter(|(name, value)| {
@@ -147,7 +182,7 @@ fn add_read_credentials(examples: &mut Vec<Exchange>, index: usize) -> usize {
     if step == write.step {
         return index;
     }
-    let position = examples.iter().rposition(|one| !one.is_get()).unwrap_or(index) + 1;
+    let position = examples.iter().rposition(|one| !one.step.is_read()).unwrap_or(index) + 1;
     examples.insert(position, Exchange::new(step, ProbeResponse::default()));
     position
 }

@@ -21,6 +21,8 @@ pub(crate) const UUID: &str = "00000000-0000-4000-8000-${digits12}";
 pub(crate) struct RequestStep {
     #[serde(with = "method")]
     pub(crate) method: Method,
+    /// Set for a request to another entry point than that of the writes.
+    pub(crate) origin: Option<String>,
     /// The absolute path and the query.
     pub(crate) url: String,
     pub(crate) headers: Vec<(String, String)>,

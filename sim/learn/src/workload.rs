@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use squall_record::UncheckedRequest;
+use squall_scenario::file::template;
 
 use crate::DerivedWorkload;
 use crate::access::ApiAccess;
 use crate::client::{ClientRole, DerivedClient, MarkedWrite};
 use crate::collection::VerifiedCollection;
+use crate::flow::EffectFlow;
 use crate::invariant::DerivedInvariant;
 use crate::read_back::{MarkerPath, Paging, ReadBack};
 use crate::status::{FinalStatus, item_path};
@@ -23,6 +25,9 @@ const LAG_S: u64 = 10;
 /// up to an hour. A run waits that long only if an item is missing.
 const QUEUED_LAG: Duration = Duration::from_mins(70);
 
+/// The time that a write may take to reach another entry point, which commonly involves retries.
+const DELIVERY_LAG: Duration = Duration::from_secs(60);
+
 /// The time after which a rate limit is assumed to allow requests again.
 const RATE_LIMIT_S: u64 = 61;
 
@@ -37,7 +42,7 @@ pub(crate) struct WorkloadSource<'a> {
 pub(crate) fn build(
     source: &WorkloadSource<'_>,
     access: &ApiAccess,
-    collections: &[VerifiedCollection],
+    (collections, flows): (&[VerifiedCollection], Vec<EffectFlow>),
     is_rate_limited: bool,
     details: Vec<String>,
     unchecked: Vec<UncheckedRequest>,
@@ -72,9 +77,17 @@ pub(crate) fn build(
         workload.unchecked.extend(unchecked_duplicates(collection));
     }
 
+    for EffectFlow { name, login, steps, reads, .. } in flows {
+        let writes = steps.iter().filter(|it| !it.is_read());
+        workload.flow_writes.extend(writes.map(|it| template::fill(&it.name(), |_| Some("{id}"))));
+        // The trials provoke rejections, and read deleted items.
+        let role = ClientRole::Effects([steps, reads].concat());
+        workload.write_clients.push(builder.client(name, &[(400, 499)], &login, role));
+    }
+
     workload.notes.extend(details);
     let source = source.name;
-    let summary = match collections.len() {
+    let summary = match collections.len() + workload.flow_writes.len() {
         0 => format!(
             "no write in {source} could be verified, so lost and duplicated writes are not checked"
         ),
@@ -132,6 +145,15 @@ impl ClientBuilder<'_> {
             roles.push(("status", reader(MarkerPath::Json(path))));
         }
 
+        let names = Vec::from_iter((1..=collection.deliveries.len()).map(delivery_reader));
+        for ((read, path), name) in collection.deliveries.iter().zip(&names) {
+            let (add, read) = (tolerant.clone(), Box::new(read.with_unique_headers()));
+            roles.push((
+                name,
+                ClientRole::Reader { add, pause, read, paging: Paging::None, path: path.clone() },
+            ));
+        }
+
         // Random values can violate a unique constraint, to which some servers respond with 500.
         let has_random_values = write.body.to_string().contains("${digits");
         let ignored = [(400, if has_random_values { 500 } else { 499 })];
@@ -160,6 +182,11 @@ impl ClientBuilder<'_> {
     }
 }
 
+/// Returns the start of the name of the client that sends a collection's read at another entry point.
+fn delivery_reader(number: usize) -> String {
+    format!("delivered-{number}")
+}
+
 fn invariants(collection: &VerifiedCollection, is_concurrent: bool) -> Vec<DerivedInvariant> {
     let name = &collection.name;
     let mut clients = vec![format!("write-{name}"), format!("read-{name}")];
@@ -176,8 +203,15 @@ fn invariants(collection: &VerifiedCollection, is_concurrent: bool) -> Vec<Deriv
     let allow_duplicates =
         *has_marked_items || matches!((paging, path), (Paging::ById(..), MarkerPath::Pattern(..)));
     let allow_retry_duplicates = !allow_duplicates && !collection.is_idempotent;
+    let deliveries = (1..=collection.deliveries.len()).map(|number| {
+        let mut clients = clients.clone();
+        clients[1] = format!("{}-{name}", delivery_reader(number));
+        DerivedInvariant::Delivered { clients, lag: lag.max(DELIVERY_LAG) }
+    });
+    let deliveries = Vec::from_iter(deliveries);
     let mut all =
         vec![DerivedInvariant::Set { clients, lag, allow_duplicates, allow_retry_duplicates }];
+    all.extend(deliveries);
 
     if let Some(FinalStatus { field, value }) = &collection.status {
         all.push(DerivedInvariant::Finishes {
@@ -211,6 +245,12 @@ fn note(collection: &VerifiedCollection) -> String {
     if collection.is_queued {
         note += "; an item is lost only if it is still missing after 70 min, because the status of a write is 202";
     }
+    note.extend(
+        collection
+            .deliveries
+            .iter()
+            .map(|(it, _)| format!("; {} must return each at least once", it.name())),
+    );
     let status = collection.status.iter();
     note.extend(status.map(|it| format!("; each item must reach `{}: {}`", it.field, it.value)));
     note

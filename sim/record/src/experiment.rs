@@ -26,7 +26,7 @@ pub struct Experiment {
     /// One entry for each kind of request about which something is known, ordered by name.
     #[serde(default)]
     pub request_effects: Vec<RequestEffect>,
-    /// The effect on requests as text, in a migrated record that has no `request_effects`.
+    /// What the trials of a write have covered. In a migrated record, the effect on requests as text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// Observed only in the simulation.

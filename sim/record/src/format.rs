@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The format that this release writes. "Change a stored format" in CONTRIBUTING.md says when to increase it.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 /// Serializes as the fields of `value`, followed by `format`.
 #[derive(Serialize, JsonSchema)]

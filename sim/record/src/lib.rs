@@ -14,6 +14,7 @@
 //! | [`request`] | one client request and its outcome |
 //! | [`exchange`] | the headers and bodies of a request and its response |
 //! | [`operation`] | an operation in a Jepsen-style history |
+//! | [`trial`] | what writes did to reads, with and without faults |
 //! | [`property`] | the details of checks that are properties |
 //! | [`event`] | event types |
 //! | [`timed_event`] | an event with its timestamp and targets |
@@ -84,6 +85,7 @@ pub mod sweep;
 pub mod test_timing;
 pub mod text;
 pub mod timed_event;
+pub mod trial;
 pub mod untrusted;
 pub mod value_trace;
 pub mod verified;
@@ -135,6 +137,7 @@ pub use summary::{
 };
 pub use test_timing::{TestTimes, TestTiming};
 pub use timed_event::{TimedEvent, micros};
+pub use trial::{EffectLog, WriteRule};
 pub use value_trace::{ValueCause, ValueTrace};
 pub use verified::{UncheckedRequest, Verified};
 pub use view::PhaseView;
@@ -155,6 +158,9 @@ pub struct RunRecord {
     /// sample of the requests in a long run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub exchanges: BTreeMap<usize, HttpExchange>,
+    /// The trials of the clients that check the effects of their writes.
+    #[serde(default, skip_serializing_if = "EffectLog::is_empty")]
+    pub effects: EffectLog,
     /// Faults, repairs and other events, in time order.
     pub events: Vec<TimedEvent>,
     /// Changes to pods and endpoints, in time order.

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::operation::Operation;
 use crate::untrusted::{list_names, one_line};
 use crate::{
-    ContactKind, Event, FailoverCounts, Outcome, Pods, RunRecord, State, UncheckedRequest, Verified,
+    ContactKind, Event, FailoverCounts, Outcome, Pods, RunRecord, State, UncheckedRequest,
+    Verified, WriteRule,
 };
 
 /// Maximum number of services, and of settings, that are named next to a verdict.
@@ -36,6 +37,9 @@ pub struct Scope {
     /// `None` unless a run has passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verified: Option<Verified>,
+    /// For each write, the rules that were decided for it, and whether they hold.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub writes: BTreeMap<String, BTreeMap<WriteRule, bool>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<UncheckedRequest>,
     /// True if a test command stopped at a failure that a finding accepts.
@@ -89,6 +93,10 @@ impl Scope {
         self.has_unrun_tests |= other.has_unrun_tests;
         if let Some(verified) = &other.verified {
             self.verified.get_or_insert_default().extend(verified);
+        }
+        for (write, rules) in &other.writes {
+            let own = self.writes.entry(write.clone()).or_default();
+            rules.iter().for_each(|(rule, holds)| *own.entry(*rule).or_insert(true) &= holds);
         }
         if self.unchecked != other.unchecked {
             let new = other.unchecked.iter().filter(|it| !self.unchecked.contains(it));

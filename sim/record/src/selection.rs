@@ -52,8 +52,8 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub test: Option<MaskedOption>,
-    /// Derive writes from an example: a curl command, a HAR file, an OpenAPI file or URL, or tests
-    /// as 'SERVICE: COMMAND' (repeatable)
+    /// Derive writes from an example: a curl command, a Postman collection, a HAR file, an OpenAPI
+    /// file or URL, or tests as 'SERVICE: COMMAND' (repeatable)
     #[cfg_attr(feature = "clap", arg(long = "request", value_name = "EXAMPLE"))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub requests: Vec<MaskedOption>,

@@ -284,6 +284,9 @@ pub struct Invariant {
     pub passed: Option<bool>,
     /// The first violation, or a summary of what was checked.
     pub detail: String,
+    /// The lines that show the violation of a [`WriteRule`](crate::WriteRule).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evidence: Vec<String>,
     /// The setting that allows this failure of a built-in check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub help: Option<String>,

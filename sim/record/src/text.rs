@@ -1,7 +1,7 @@
 //! Visits the strings of a record that come from a project's files or from its programs, in order
 //! to mask secrets and remove control characters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -39,6 +39,14 @@ impl<T: EditText> EditText for Vec<T> {
     }
 }
 
+impl<T: EditText + Ord> EditText for BTreeSet<T> {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        let mut items = Vec::from_iter(std::mem::take(self));
+        items.edit_text(editor);
+        self.extend(items);
+    }
+}
+
 impl EditText for String {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit(editor, Message, [self]);
@@ -54,6 +62,7 @@ impl EditText for RunRecord {
             request_traces,
             value_traces,
             exchanges,
+            effects,
             events,
             changes,
             leaders: _,
@@ -79,6 +88,7 @@ impl EditText for RunRecord {
         request_traces.values_mut().for_each(|trace| trace.edit_text(editor));
         value_traces.edit_text(editor);
         exchanges.values_mut().for_each(|exchange| exchange.edit_text(editor));
+        effects.edit_text(editor);
         events.edit_text(editor);
         edit(editor, Message, unknown_names.values_mut().flatten());
         for change in changes {
@@ -163,13 +173,16 @@ impl EditText for Summary {
 
 impl EditText for crate::Scope {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
-        let checks = self.verified.as_mut().map(|it| &mut it.checks);
-        for set in checks.into_iter().chain([&mut self.unsimulated]) {
-            let mut texts = Vec::from_iter(std::mem::take(set));
-            texts.edit_text(editor);
-            set.extend(texts);
+        self.unsimulated.edit_text(editor);
+        if let Some(verified) = &mut self.verified {
+            verified.checks.edit_text(editor);
+            verified.effects.edit_text(editor);
+            edit_keys(editor, &mut verified.read_back);
         }
-        self.verified.iter_mut().for_each(|it| edit_keys(editor, &mut it.read_back));
+        for (mut write, rules) in std::mem::take(&mut self.writes) {
+            write.edit_text(editor);
+            self.writes.insert(write, rules);
+        }
         self.unchecked.edit_text(editor);
     }
 }
@@ -207,10 +220,11 @@ impl EditText for Phase {
 impl EditText for Invariant {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         // The name of a property may be a command line, or come from a program.
-        let name_kind = if self.property.is_some() { Message } else { Identifier };
+        let name_kind =
+            if self.property.is_some() || !self.evidence.is_empty() { Message } else { Identifier };
         edit(editor, name_kind, [&mut self.name]);
         edit(editor, Message, [&mut self.detail]);
-        edit(editor, Message, &mut self.help);
+        edit(editor, Message, self.help.iter_mut().chain(&mut self.evidence));
         edit_keys(editor, &mut self.read_back);
         edit(editor, Message, self.cycle.iter_mut().map(|edge| &mut edge.reason));
         if let Some(symptom) = &mut self.symptom {

@@ -20,6 +20,9 @@ pub struct Verified {
     /// For each kind of write, such as `POST /orders`, the number of items that the final reads returned.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub read_back: BTreeMap<String, u64>,
+    /// The writes whose effect was compared under faults or with concurrent copies.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub effects: BTreeSet<String>,
     /// Whether the recovery from the faults was verified. `None` if no fault had an effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<bool>,
@@ -48,6 +51,7 @@ impl Verified {
         for (write, count) in &other.read_back {
             *self.read_back.entry(write.clone()).or_default() += count;
         }
+        self.effects.extend(other.effects.iter().cloned());
         self.recovery = self.recovery.into_iter().chain(other.recovery).min();
         self.has_baseline_errors |= other.has_baseline_errors;
         self.has_accepted_failure |= other.has_accepted_failure;
@@ -64,6 +68,10 @@ impl fmt::Display for Verified {
             0_u64 => {}
             1 => parts.push(format!("1 item created by {writes} was read back")),
             count => parts.push(format!("{count} items created by {writes} were read back")),
+        }
+        if !self.effects.is_empty() {
+            let writes = list_names(self.effects.iter().map(short), NAMES_MAX);
+            parts.push(format!("the effects of {writes} were checked"));
         }
         if self.recovery == Some(true) {
             let rest = if self.has_baseline_errors {

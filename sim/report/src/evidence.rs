@@ -30,7 +30,7 @@ pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> 
         return Vec::new();
     }
 
-    let mut lines = Vec::new();
+    let mut lines = Vec::from_iter(check.evidence.iter().map(|it| one_line(it, LINE_CHARS_MAX)));
     if let Some(property) = &check.property {
         lines.extend(origin(property).into_iter().chain(output(property, lines_max)));
     }

@@ -89,6 +89,11 @@ impl<'a> Explanation<'a> {
                 explanation.title = "the system did not start".to_owned();
                 return explanation;
             }
+            _ if let Some(check) = check.filter(|it| !it.evidence.is_empty()) => {
+                explanation.title.clone_from(&check.detail);
+                explanation.details.clone_from(&check.evidence);
+                (requests.first().map_or(0, |it| it.sent_us)..at_us, at_us)
+            }
             (Some(value), _) if value.cause != ValueCause::Untraceable => {
                 explanation.add_value(value)
             }

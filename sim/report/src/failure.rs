@@ -49,7 +49,12 @@ impl<'a> FailureExplanation<'a> {
     /// Returns the check that has this failure, or `None` if the trace of a request explains it.
     pub fn check(record: &'a RunRecord, failure: &Signature) -> Option<&'a Invariant> {
         let check = failure.invariant(&record.summary);
-        check.filter(|it| it.property.is_some() || !it.anomalies.is_empty() || it.blames.is_empty())
+        check.filter(|it| {
+            it.property.is_some()
+                || !it.anomalies.is_empty()
+                || !it.evidence.is_empty()
+                || it.blames.is_empty()
+        })
     }
 
     /// Returns `None` if [`Self::check`] does.

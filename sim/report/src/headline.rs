@@ -67,6 +67,7 @@ pub(crate) fn describe_violation(check: &Invariant) -> String {
         return format!("{name}: {}", one_line(&check.detail, TEXT_MAX));
     }
     match check.property.as_ref().map(|property| property.kind) {
+        None if !check.evidence.is_empty() => one_line(&check.detail, TEXT_MAX),
         None if check.anomalies.is_empty() => format!("{name} is violated"),
         None => one_line(&check.statement(), TEXT_MAX),
         Some(PropertyKind::Unreachable) => format!("\"{name}\" was reached"),

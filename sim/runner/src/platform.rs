@@ -5,7 +5,7 @@
 //! the Docker and Kubernetes platforms implement them for real. Methods return immediately unless
 //! they return a future, and faults take effect at the current time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,6 +116,15 @@ pub trait Platform: Send + Sync + 'static {
     /// Returns the calls so far, ordered by their start. Only the simulation observes them, and only in a
     /// scenario with experiments and clients.
     fn calls(&self) -> Vec<CallSpan> {
+        Vec::new()
+    }
+
+    /// Returns the calls between the hosts in `names` that got a response since the previous use. Only the
+    /// simulation observes them, and only in a scenario with the trials of a write.
+    fn take_recent_calls(
+        &self,
+        _names: &BTreeMap<HostId, String>,
+    ) -> Vec<crate::call_inventory::ObservedCall> {
         Vec::new()
     }
 

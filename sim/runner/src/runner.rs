@@ -51,8 +51,8 @@ use squall_check::verdict::{Check, Control, Recovery, Rules};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Access, Contact, Experiment, Invariant, Name, PhaseView, Pods, PropertyKind, RunRecord,
-    Summary, micros,
+    Access, Contact, EffectLog, Experiment, Invariant, Name, PhaseView, Pods, PropertyKind,
+    RunRecord, Summary, micros,
 };
 use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::file::{ProcessAction, RoleRule, Scenario, SystemManifests};
@@ -141,6 +141,7 @@ pub struct RunnerOutcome {
     scenario: Arc<Scenario>,
     phases: Vec<squall_record::Phase>,
     experiments: Vec<Experiment>,
+    effects: EffectLog,
     requests: Vec<squall_record::RequestRecord>,
     exchanges: BTreeMap<usize, squall_record::HttpExchange>,
     bodies: squall_workload::examples::ResponseExamples,
@@ -253,7 +254,7 @@ impl Runner {
         );
         (outcome.phases, outcome.run_checks) = (phases, end.run_errors);
         (outcome.experiments, outcome.quiet_period_us) = (end.experiments, end.quiet_period_us);
-        outcome.quiet_seconds_us = end.quiet_seconds_us;
+        (outcome.quiet_seconds_us, outcome.effects) = (end.quiet_seconds_us, end.effects);
 
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
@@ -448,6 +449,7 @@ impl RunnerOutcome {
             scenario,
             phases: Vec::new(),
             experiments: Vec::new(),
+            effects: EffectLog::default(),
             requests: Vec::new(),
             bodies: Default::default(),
             exchanges: BTreeMap::new(),
@@ -487,6 +489,7 @@ impl RunnerOutcome {
             },
             requests: self.requests,
             exchanges: self.exchanges,
+            effects: self.effects,
             events: contents.events,
             changes: contents.changes,
             contacts: self.contacts,
@@ -508,7 +511,10 @@ impl RunnerOutcome {
             let active_hosts = measured.active_hosts.as_ref();
             record.summary.scope = scope::from_record(&record, self.access, active_hosts);
         }
-        record.summary.scope.unchecked.clone_from(&self.scenario.unchecked_requests);
+        let effects = squall_effects::check(&record.effects);
+        record.summary.scope.writes = effects.rules;
+        record.summary.scope.unchecked =
+            [&self.scenario.unchecked_requests[..], &effects.unchecked].concat();
         self.leaders.record(&self.scenario.roles, &mut record);
         notes::explain_failed_startup(&mut record);
         let evidence = Evidence { record: &record, unlogged_errors: &journal.unlogged_errors() };
@@ -528,6 +534,7 @@ impl RunnerOutcome {
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
         }
 
+        results.extend(effects.failures);
         results.extend(missed.map(|fault| Check::EveryStepIsDone.no_answer(fault.to_string())));
         results.extend(self.sessions.results(&self.scenario));
         results.extend(notes::unmatched_values(&self.scenario, &record));

@@ -29,5 +29,5 @@ pub use plan::{
     ImageLookup, ImageReplacement, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry,
     ProjectPermissions, ScenarioPlan, SystemOutline, TestHarness, TestTemplate, WorkloadClient,
 };
-pub use secrets::{Secrets, mask_body_credentials, mask_credentials};
+pub use secrets::{Secrets, is_credential_name, mask_body_credentials, mask_credentials};
 pub use servers::may_be_http;

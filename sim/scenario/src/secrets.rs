@@ -46,6 +46,7 @@ use squall_record::untrusted::sanitize;
 
 use collect::SecretCollector;
 pub use http::{mask_body_credentials, mask_credentials};
+pub use names::is_credential_name;
 pub(crate) use names::is_secret_name;
 use pattern::{PREFIX_BYTES, SecretPattern};
 

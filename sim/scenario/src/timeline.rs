@@ -58,6 +58,8 @@ pub enum PartEnd {
     },
     /// The segment ends when this command exits. Its `within` is set.
     Workload(ExecStep),
+    /// The segment ends after the trials of this write.
+    Trials(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,6 +128,7 @@ impl Timeline {
                 PhaseLength::Workload(exec) => {
                     PartEnd::Workload(ExecStep { within: Some(Time(start)), ..exec.clone() })
                 }
+                PhaseLength::Write(name) => PartEnd::Trials(name.value.clone()),
                 PhaseLength::Rollout { target, within } => {
                     PartEnd::RolledOut { target: target.clone(), within: *within }
                 }
@@ -200,7 +203,17 @@ fn overtime(scenario: &Scenario) -> Duration {
     let endings = ending.saturating_mul(1 + 2 * scenario.experiments().len() as u32);
     let lags = scenario.invariants.iter().filter_map(|one| Some(one.final_reads()?.lag?.0));
 
-    setup.chain(commands.max()).chain(lags).fold(endings, Duration::saturating_add)
+    let time = setup.chain(commands.max()).chain(lags).fold(endings, Duration::saturating_add);
+
+    // Each experiment is followed by reads of the kept items, and possibly by a control that is as long.
+    let kept = scenario.clients.iter().filter_map(|it| it.effects).map(|effects| {
+        let reads = effects.lag.0.saturating_mul(2 + 2 * scenario.experiments().len() as u32);
+        scenario
+            .max_phase_durations()
+            .into_iter()
+            .fold(time.saturating_add(reads), Duration::saturating_add)
+    });
+    kept.fold(time, Duration::saturating_add)
 }
 
 /// Splits the phases into timeline segments. Consecutive fixed-duration phases share a segment;
@@ -285,6 +298,7 @@ fn schedules(
         }
         // The parser has verified that no open-loop client is active in this phase.
         (PhaseLength::Requests(_), _) => ClientSchedule::Stretches(Vec::new()),
+        (PhaseLength::Write(_), _) => ClientSchedule::Stretches(Vec::new()),
         _ => {
             let matching = changes.iter().filter(|(_, (name, _))| *name == client.name.value);
             let changes = matching.map(|(at, (_, load))| (*at, *load)).collect();

@@ -40,6 +40,7 @@ pub(crate) const MIGRATIONS: [Migration; FORMAT as usize - 1] = [
     },
     OPTIONAL_KEYS,
     OPTIONAL_KEYS,
+    OPTIONAL_KEYS,
 ];
 
 /// The migration to a format that only adds optional keys.

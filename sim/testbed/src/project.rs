@@ -252,7 +252,8 @@ impl Project {
     pub(crate) fn request_hint(&self) -> Option<RequestHint> {
         let plan = self.base();
         let scenario = &plan.scenario;
-        let checks_writes = scenario.invariants.iter().any(|one| one.checks_history());
+        let checks_writes = scenario.invariants.iter().any(|one| one.checks_history())
+            || scenario.clients.iter().any(|one| one.effects.is_some());
         let has_own_checks = self.written.has_own_load() || plan.provides_sdk();
         if has_own_checks || checks_writes || scenario.clients.is_empty() {
             return None;

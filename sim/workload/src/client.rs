@@ -7,6 +7,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `flow` | one iteration: login, steps, retries and operations |
+//! | `trial` | the requests with which the effects of a flow's writes are checked |
 //! | `generate`, `template` | variables, and the requests that are built from them |
 //! | `call`, `redirect`, `cookies`, `tls` | sending a request |
 //! | `check`, `extract`, `metric` | reading a response |
@@ -32,6 +33,7 @@ mod shift;
 mod template;
 #[cfg(feature = "tls")]
 mod tls;
+mod trial;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -54,6 +56,7 @@ pub use call::{send_once, tls_net};
 pub use redirect::location as redirect_location;
 pub use session::ClientSessions;
 pub use shift::ClientShift;
+pub use trial::{ActionResult, FlowUser, UserAction};
 
 /// Maximum number of in-flight iterations per client, so that an open loop cannot flood a stalled
 /// system. Further iterations are recorded as [`squall_record::Failure::Overload`].

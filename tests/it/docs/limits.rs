@@ -23,7 +23,7 @@ A simulation simplifies the real system. A passing run does not verify the behav
 3. **The built-in clients use only HTTP/1.1.** For gRPC, WebSockets or a queue, run [your own command](experiments.md#repeat-a-command) or
    [a database client](database.md).
 4. **The default scenario tests only the requests that Squall finds.** Checking writes needs [an example](lost-writes.md) or an OpenAPI
-   document. Updates and deletes are not tested. Migrations and initial user accounts need [a setup command](scenarios.md#setup-commands).
+   document. [Their effects](effects.md#limits) are checked only as far as your reads show them. Migrations and initial user accounts need [a setup command](scenarios.md#setup-commands).
 5. **The default experiments have one fault each.** For overlapping faults, write a scenario or [generate faults](explore.md). A sweep
    samples schedules, and does not prove a system correct.
 6. **Computation and startup times are [estimates](cpu.md).** Latencies do not predict capacity. Set `system.startup` or

@@ -61,8 +61,8 @@ pub(super) const CHECKS: &[Check] = &[
             /usr/bin/python3 -m venv target/checks/linters
             target/checks/linters/bin/pip install --quiet 'ruff==0.17.*' 'mypy==2.5.*'
             PATH=$PATH:$PWD/target/checks/linters/bin
-            typed=(xtask/bench/{commands,service}.py examples/own-checks/grpc)
-            ruff check --no-cache "${typed[@]}" sim/cli/tests/it/shortcuts
+            typed=(xtask/bench/{commands,service}.py examples/own-checks/grpc examples/tutorials/bank)
+            ruff check --no-cache "${typed[@]}" sim/cli/tests/it/{shortcuts,effects}
             mypy --disallow-untyped-defs --ignore-missing-imports --cache-dir target/checks/mypy "${typed[@]}"
             shellcheck examples/own-checks/*/*.sh sim/cli/tests/it/images/engine.sh"#,
     },

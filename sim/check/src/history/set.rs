@@ -1,9 +1,11 @@
 //! The `set` invariant. See [`squall_history::set`].
 
+mod redelivery;
+
 use std::collections::BTreeSet;
 
 use squall_history::set::{FUNCTIONS, SetOptions, check};
-use squall_history::{Ending, Finding, History, Limits};
+use squall_history::{DEFAULT_LAG_US, Ending, Finding, History, Limits};
 use squall_record::AnomalyKind;
 use squall_yaml::SingleOrMany;
 
@@ -33,6 +35,9 @@ pub struct SetInvariant {
     /// Whether an element may occur once for each time that a client with `retries` sent it. Such
     /// duplicates are counted in the result, and only further ones fail.
     pub allow_retry_duplicates: bool,
+    /// Whether elements are delivered at least once. One may then occur more often than an earlier one
+    /// only after a fault.
+    pub allow_redelivery: bool,
     /// Whether the server may limit the length of a read. An element is then lost only if the final read is
     /// shorter than another one, in the run or in a control with more writes and no faults.
     pub allow_truncated_reads: bool,
@@ -49,7 +54,7 @@ impl InvariantCheck for SetInvariant {
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let options = |ending| SetOptions {
             lag_us: self.lag.map(us),
-            allow_duplicates: self.allow_duplicates,
+            allow_duplicates: self.allow_duplicates || self.allow_redelivery,
             allow_preexisting: self.allow_preexisting,
             allow_retry_duplicates: self.allow_retry_duplicates,
             ending,
@@ -70,7 +75,13 @@ impl InvariantCheck for SetInvariant {
             {
                 anomalies.retain(|it| !is_absence(it.kind));
             }
-            if let Finding::Valid(_) = finding {
+            if matches!(finding, Finding::Valid(_)) && self.allow_redelivery {
+                let lag_us = self.lag.map_or(DEFAULT_LAG_US, us);
+                finding = redelivery::check(all, requests::faults_us(run).next(), lag_us)
+                    .unwrap_or(finding);
+            }
+            // The elements of a redelivered set are also read back where they were written.
+            if matches!(finding, Finding::Valid(_)) && !self.allow_redelivery {
                 read_back = count_read_back(run, all);
             }
             finding

@@ -15,14 +15,16 @@ pub(super) type RequestKind<'a> = (&'a str, Option<u16>);
 impl<'a> Observations<'a> {
     pub(super) fn request_effects(&self) -> Vec<RequestEffect> {
         let independent = self.independent_requests();
-        let has_several_ports = self.ports.values().min() != self.ports.values().max();
+        let kinds = self.by_kind(self.requests);
+        let is_ambiguous =
+            |name| kinds.keys().filter(|it| it.0 == name && it.1.is_some()).count() > 1;
 
-        let effects = self.by_kind(self.requests).into_iter().filter_map(|(kind, requests)| {
+        let effects = kinds.iter().filter_map(|(&kind, requests)| {
             let name = match kind {
-                (name, Some(port)) if has_several_ports => format!("{name} (port {port})"),
+                (name, Some(port)) if is_ambiguous(name) => format!("{name} (port {port})"),
                 (name, _) => name.to_owned(),
             };
-            let impact = self.impact(&requests)?;
+            let impact = self.impact(requests)?;
             Some(RequestEffect { name, impact, is_independent: independent.contains(&kind) })
         });
         effects.collect()

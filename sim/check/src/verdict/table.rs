@@ -1,6 +1,6 @@
 //! Every built-in check. The tables of the book's page "Verdicts" are generated from these rows.
 
-use squall_record::{Invariant, PropertyKind, Signature, THE_SYSTEM_STARTS};
+use squall_record::{Invariant, PropertyKind, Signature, THE_SYSTEM_STARTS, WriteRule};
 
 use super::{CheckResult, Run, control, crashes, exits, recovery};
 
@@ -13,7 +13,9 @@ pub fn response_check_name(client: &str, step: &str) -> String {
 
 /// Returns true if records omit the check of a failure when it passes.
 pub fn is_listed_only_on_failure(failure: &Signature) -> bool {
-    failure.to_string().contains(RESPONDS_AS_EXPECTED)
+    let text = failure.to_string();
+    text.contains(RESPONDS_AS_EXPECTED)
+        || WriteRule::ALL.iter().any(|rule| text.ends_with(&rule.check_name("")))
         || CHECKS.iter().any(|row| failure.is_of(row.name))
 }
 

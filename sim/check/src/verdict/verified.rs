@@ -1,6 +1,6 @@
 //! What a run that passes has verified.
 
-use squall_record::{Fault, Verified};
+use squall_record::{Fault, Verified, WriteRule};
 
 use super::{CheckRow, Run, is_quiet};
 
@@ -25,6 +25,11 @@ pub(super) fn find(run: &Run<'_>, has_recovered: bool) -> Verified {
         }
         verified.extend(&Verified { read_back: check.read_back.clone(), ..Verified::default() });
     }
+
+    // Kept items do not show the effect of a particular write.
+    let writes = summary.scope.writes.iter();
+    let tried = writes.filter(|(_, rules)| rules.keys().any(|it| *it != WriteRule::Durable));
+    verified.effects.extend(tried.map(|(write, _)| write.clone()));
 
     let experiments = summary.experiment_names();
     for phase in summary.phases.iter().filter(|it| !experiments.contains(&it.name)) {

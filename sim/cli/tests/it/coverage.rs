@@ -61,7 +61,7 @@ fn every_format_states_what_was_verified_and_which_examples_were_not_checked() {
                    command: [python3, -S, /app/api.py], volumes: ['./app:/app']}}";
     let files = [("compose.yaml", compose), ("app/api.py", API), ("examples.curl", EXAMPLES)];
     let project = directory_with("coverage-examples", &files);
-    let line = "run . --request examples.curl --experiment 'no faults' --format json \
+    let line = "run . --request examples.curl --experiment 'check POST /payments' --format json \
                 --markdown r.md --html r.html --junit r.xml --record r.json";
     let json = out_json(&expect_status(&project, line, 0));
     let verified = json["verified"].as_str().unwrap();
@@ -71,8 +71,8 @@ fn every_format_states_what_was_verified_and_which_examples_were_not_checked() {
 
     let parts = [
         verified,
-        "PUT /orders/1, DELETE /orders/1: taken for an update or a delete, which the experiments do not send",
-        "POST /payments: it got status 200, but",
+        "PUT /orders/1, DELETE /orders/1: it changes an item that no earlier example creates",
+        "POST /payments: no read shows its effect",
         "GET /stock: it checks no write, and fails before the first write: status 404",
     ];
     let texts =

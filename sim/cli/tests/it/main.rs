@@ -22,6 +22,7 @@ mod discovery;
 mod docs;
 mod each_call;
 mod each_syscall;
+mod effects;
 mod evidence;
 mod experiments;
 mod explore;

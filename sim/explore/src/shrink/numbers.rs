@@ -69,7 +69,9 @@ fn shorter_length(length: &PhaseLength) -> Vec<PhaseLength> {
                 .map(PhaseLength::Requests)
                 .collect()
         }
-        PhaseLength::Rollout { .. } | PhaseLength::Workload(_) => Vec::new(),
+        PhaseLength::Rollout { .. } | PhaseLength::Workload(_) | PhaseLength::Write(_) => {
+            Vec::new()
+        }
     }
 }
 

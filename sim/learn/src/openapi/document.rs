@@ -12,7 +12,7 @@ use crate::url::split_url;
 const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 const OPERATIONS_MAX: usize = 2000;
 
-/// The GET and POST operations of an API.
+/// The operations of an API.
 #[derive(Clone, Debug)]
 pub struct ApiDocument {
     /// The URL or file that the document was read from.
@@ -22,8 +22,6 @@ pub struct ApiDocument {
     /// The base path of all operations, without a trailing slash.
     pub(crate) prefix: String,
     pub(crate) operations: Vec<ApiOperation>,
-    /// The method and the absolute path of each PUT, PATCH and DELETE operation.
-    pub(crate) updates: Vec<String>,
     pub(crate) schemes: Vec<SecurityScheme>,
 }
 
@@ -64,7 +62,8 @@ impl ApiDocument {
         };
         let operations = paths.iter().filter(|(path, _)| is_path(path)).flat_map(|(path, item)| {
             let item = dereference(&root, item);
-            [Method::GET, Method::POST].map(|method| ApiOperation::read(&root, method, path, item))
+            [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE]
+                .map(|method| ApiOperation::read(&root, method, path, item))
         });
         let schemes =
             root.pointer("/components/securitySchemes").or(root.get("securityDefinitions"));
@@ -72,17 +71,10 @@ impl ApiDocument {
         let (origin, url_prefix) = split_url(base_url);
         let prefix = base_path(&root).unwrap_or(url_prefix.to_owned());
         let prefix = prefix.trim_end_matches('/');
-        let updates = paths.iter().flat_map(|(path, item)| {
-            let item = dereference(&root, item);
-            let methods =
-                ["put", "patch", "delete"].into_iter().filter(|it| item.get(it).is_some());
-            methods.map(move |method| format!("{} {prefix}{path}", method.to_uppercase()))
-        });
         Ok(Self {
             source: source.to_owned(),
             origin: origin.to_owned(),
             prefix: prefix.to_owned(),
-            updates: updates.take(OPERATIONS_MAX).collect(),
             operations: operations.flatten().take(OPERATIONS_MAX).collect(),
             schemes: schemes.filter_map(|(_, one)| read_scheme(dereference(&root, one))).collect(),
         })
@@ -103,6 +95,11 @@ impl ApiDocument {
 
     pub(crate) fn with_method(&self, method: Method) -> impl Iterator<Item = &ApiOperation> {
         self.operations.iter().filter(move |one| one.method == method)
+    }
+
+    /// Returns the method and the absolute path of an operation.
+    pub(crate) fn name(&self, operation: &ApiOperation) -> String {
+        format!("{} {}", operation.method, self.path(operation))
     }
 
     /// Returns the absolute path of an operation.

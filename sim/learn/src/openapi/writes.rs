@@ -9,10 +9,11 @@ use squall_record::UncheckedRequest;
 use super::auth::generated_post;
 use super::body::{self, BodyStyle, is_expiry};
 use super::document::{ApiOperation, ApiParameter};
-use super::reads;
 use super::references::{References, parameter_name};
+use super::{flow, reads};
 use crate::access::ApiAccess;
 use crate::collection::{self, NOT_A_CREATION, VerifiedCollection};
+use crate::flow::EffectFlow;
 use crate::json::{scalars, to_text};
 use crate::names::{is_idempotency_key, is_in, words};
 use crate::probe::{ApiProbe, ProbeResponse};
@@ -35,6 +36,16 @@ pub(crate) struct CollectionCandidate<'a> {
     /// The operation that returns one item.
     pub(crate) item: Option<&'a ApiOperation>,
     name: String,
+}
+
+impl CollectionCandidate<'_> {
+    /// Returns true for an operation other than POST on one item of the collection.
+    pub(super) fn is_on_item(&self, operation: &ApiOperation) -> bool {
+        let mut path = resource(operation, "");
+        operation.method != Method::POST
+            && path.pop().is_some_and(|last| last == "{}")
+            && path == resource(self.create, CREATE_WORDS)
+    }
 }
 
 /// Returns the possible collections in document order. Those of users come last.
@@ -76,15 +87,16 @@ pub(crate) fn singular(name: &str) -> String {
     }
 }
 
-/// Returns the collections that can be checked, and adds the other writes of the document to `unchecked`.
+/// Returns the collections that can be checked and their flows, and adds the other writes of the document to `unchecked`.
 pub(crate) async fn verify_all(
     document: &ApiDocument,
     candidates: &[CollectionCandidate<'_>],
     access: &ApiAccess,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
     unchecked: &mut Vec<UncheckedRequest>,
-) -> Vec<VerifiedCollection> {
-    let name = |operation| format!("POST {}", document.path(operation));
+) -> (Vec<VerifiedCollection>, Vec<EffectFlow>) {
+    let name = |operation| document.name(operation);
+    let mut sources = BTreeMap::new();
     let mut verified: Vec<VerifiedCollection> = Vec::new();
     for (index, candidate) in candidates.iter().enumerate() {
         let result = match collection::limit(index, verified.len(), access.is_exclusive) {
@@ -95,20 +107,46 @@ pub(crate) async fn verify_all(
             None => verify(document, candidate, access, probe).await,
         };
         match result {
-            Ok(collection) => collection::push(&mut verified, collection),
+            Ok((collection, references)) => {
+                let route = name(candidate.create);
+                sources.insert(route.clone(), (candidate, references));
+                collection::push(&mut verified, VerifiedCollection { route, ..collection });
+            }
             Err(reason) => unchecked.push(UncheckedRequest::new(name(candidate.create), reason)),
         }
     }
     let retained = collection::retain(verified, probe, unchecked).await;
 
+    let mut flows = Vec::new();
+    let mut updates = Vec::from_iter(
+        document.operations.iter().filter(|it| ![Method::GET, Method::POST].contains(&it.method)),
+    );
+    // Hashing passwords is too slow for the trials, and they would exceed a rate limit.
+    for collection in retained.iter().filter(|it| !it.is_slow) {
+        let (candidate, references) = &sources[&collection.route];
+        if !probe.is_rate_limited
+            && let Some((flow, sent)) = flow::derive(
+                document,
+                (candidate, collection),
+                (access, references),
+                probe,
+                unchecked,
+            )
+            .await
+        {
+            updates.retain(|it| !sent.iter().any(|other| std::ptr::eq(*it, *other)));
+            flows.push(flow);
+        }
+    }
+
     let others = document.with_method(Method::POST).filter(|post| {
         !is_in(CREDENTIAL_WORDS, &singular(&post.last_segment()))
             && candidates.iter().all(|it| it.create.path != post.path)
     });
-    let reason = "Squall found no body for it, or no read of its items, in the document";
+    let reason = "Squall found no body for it, or no read of its items, in the document; pass it to `--request`, with the requests that it needs";
     unchecked.extend(others.map(|it| UncheckedRequest::new(name(it), reason)));
-    unchecked.extend(document.updates.iter().map(|it| UncheckedRequest::new(it, NOT_A_CREATION)));
-    retained
+    unchecked.extend(updates.into_iter().map(|it| UncheckedRequest::new(name(it), NOT_A_CREATION)));
+    (retained, flows)
 }
 
 /// Returns the segments of a path in a form that is the same for all operations on a collection.
@@ -125,7 +163,7 @@ async fn verify(
     candidate: &CollectionCandidate<'_>,
     access: &ApiAccess,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
-) -> Result<VerifiedCollection, String> {
+) -> Result<(VerifiedCollection, References), String> {
     let session = probe.log_in(&access.login).await?;
     let references =
         References::resolve(document, candidate.create, (access, &session), probe).await?;
@@ -143,11 +181,11 @@ async fn verify(
             .await?;
     // Another session must be able to add an item and read all of them.
     let name = candidate.name.clone();
-    let login = references.login;
+    let login = references.login.clone();
     let session = &mut probe.log_in(&login).await?;
     let lag =
         collection::measure_lag(&write, &login, &read_back, &mut items, session, probe).await?;
-    Ok(VerifiedCollection::new(name, login, write, is_slow, read_back, items, lag))
+    Ok((VerifiedCollection::new(name, login, write, is_slow, read_back, items, lag), references))
 }
 
 /// Returns the first style of request that the server accepts, with the response.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::Search;
+use super::effects::changes_an_item;
 use super::exchange::Exchange;
 use super::fields::{Place, RequestField, Templates, apply, markings, rewrite, uses};
 use super::flows::{self, is_id, is_named_after, is_token};
@@ -24,6 +25,10 @@ pub(super) struct Chain {
     pub(super) session: ProbeSession,
     /// The stale values that have been replaced.
     pub(super) known: Templates,
+    /// The templates for the next example that take precedence over what its values suggest.
+    pub(super) bound: Templates,
+    /// The fields of the next example that keep their values.
+    pub(super) literal: Vec<RequestField>,
     /// The examples that succeed only once, or not at all.
     pub(super) rejected: BTreeSet<usize>,
     /// Whether a read has returned a marker, so that another login cannot help.
@@ -62,9 +67,17 @@ impl Chain {
     }
 
     /// Adds a capture to a step, and returns its placeholder if the live response has a value.
-    fn capture(&mut self, position: usize, name: &str, source: CaptureSource) -> Option<String> {
+    pub(super) fn capture(
+        &mut self,
+        position: usize,
+        name: &str,
+        source: CaptureSource,
+    ) -> Option<String> {
         let (live, _) = &mut self.steps[position];
         let value = live.response.extract(&source)?;
+        if let Some((name, _)) = live.step.captures.iter().find(|(_, other)| *other == source) {
+            return Some(format!("${{{name}}}"));
+        }
         let name = words(name).pop().filter(|word| word.starts_with(char::is_alphabetic));
         let name =
             format!("{}{}", name.as_deref().unwrap_or("value"), self.session.variables.len() + 1);
@@ -85,15 +98,20 @@ impl Chain {
         self.capture(position, &found.name, found.source).or(placeholder)
     }
 
-    /// Returns the values to try for a field that may be stale, the likeliest first.
-    fn guesses(&mut self, field: &RequestField) -> Vec<Option<String>> {
+    /// Returns the values to try for a field of `example` that may be stale, the likeliest first.
+    fn guesses(&mut self, example: &Exchange, field: &RequestField) -> Vec<Option<String>> {
+        // A mutation must not change an item that a query happens to list.
+        let may_use_reads = field.place == Place::Header
+            || example.step.graphql().is_none()
+            || !changes_an_item(example);
         let is_unknown = field.value.starts_with(['<', '{', ':']) || field.name == "authorization";
         let is_stale = is_unknown
             || is_token(&field.value)
             || (field.place == Place::Path && is_id(&field.value));
         let mut found = Vec::new();
         for (position, (live, _)) in self.steps.iter().enumerate() {
-            for one in live.values.iter().filter(|_| is_stale && live.response.status < 400) {
+            let is_source = live.response.status < 400 && (may_use_reads || !live.step.is_read());
+            for one in live.values.iter().filter(|_| is_stale && is_source) {
                 let is_named =
                     ends_with(&field.name, &one.name) || ends_with(&one.name, &field.value);
                 let is_header = matches!(one.source, CaptureSource::Header(..));
@@ -137,6 +155,7 @@ impl<T: ApiTransport> Search<'_, T> {
             let _ = self.probe.run(&forms, &mut chain.session).await;
             let response = self.probe.send(&step, &mut chain.session).await;
             let rank = match (response.status, example.response.status) {
+                (200..=299, _) if !step.is_read() && response.has_graphql_errors(&step) => 1,
                 (200..=399, 0) | (200..=299, 200..=299 | 304) | (300..=399, 300..=399) => 0,
                 (0 | 401 | 403 | 415, _) => 2,
                 _ => 1,
@@ -169,8 +188,12 @@ impl<T: ApiTransport> Search<'_, T> {
     ) -> Vec<(RequestStep, Templates)> {
         let examples = self.examples;
         let example = &examples[index];
-        let mut fixed = Templates::new();
+        let mut fixed = std::mem::take(&mut chain.bound);
+        let literal = std::mem::take(&mut chain.literal);
         let mut open = example.fields.clone();
+        open.retain(|field| {
+            !literal.contains(field) && fixed.iter().all(|(other, _)| other != field)
+        });
         open.retain(|field| !field.value.contains("${") && !is_browser_header(field));
         open.retain(|field| {
             let template = chain.capture_equal(field, examples);
@@ -185,7 +208,8 @@ impl<T: ApiTransport> Search<'_, T> {
         let mut choices = vec![[fixed, hidden].concat()];
         for field in open {
             let known = chain.lookup(&field).filter(|text| text.contains("${"));
-            let options = if known.is_some() { vec![known] } else { chain.guesses(&field) };
+            let options =
+                if known.is_some() { vec![known] } else { chain.guesses(example, &field) };
             let options = Vec::from_iter(
                 options.into_iter().map(|it| Vec::from_iter(it.map(|it| (field.clone(), it)))),
             );

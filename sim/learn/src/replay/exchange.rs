@@ -39,14 +39,14 @@ impl Exchange {
         Self { values: values(&response), step, fields, route, response }
     }
 
-    /// Returns `None` for a request that failed, or that neither reads nor adds.
+    /// Returns `None` for a request that failed, or whose method no client sends.
     pub(super) fn parse(
         example: &ExampleRequest,
         environment: &BTreeMap<String, String>,
     ) -> Option<Self> {
         let recorded = example.response.clone().unwrap_or_default();
         let has_worked = example.response.is_none() || matches!(recorded.status, 200..=304);
-        if !has_worked || !is_in("GET POST PUT PATCH", example.method.as_str()) {
+        if !has_worked || !is_in("GET POST PUT PATCH DELETE", example.method.as_str()) {
             return None;
         }
         let headers = HeaderMap::from_iter(recorded.headers.iter().filter_map(|(name, value)| {

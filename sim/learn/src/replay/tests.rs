@@ -54,7 +54,7 @@ async fn get_writes_letter_keys_path_prefixes_and_sign_ups_are_derived() {
 async fn derive(script: &str, server: &mut impl ApiTransport) -> DerivedWorkload {
     let examples = parse_curl(script, &mut |_| Ok(String::new())).unwrap();
     let examples = Vec::from_iter(examples.into_iter().map(|one| one.request));
-    derive_from_examples("http://a", &examples, &[], &BTreeMap::new(), server).await
+    derive_from_examples("http://a", &examples, (&[], &[]), &BTreeMap::new(), server).await
 }
 
 /// A GraphQL API of users, which reports its errors with status 200.
@@ -171,7 +171,139 @@ async fn intermittent_failure_is_reported_with_its_status() {
 async fn rejected_marker_is_reported_with_its_status() {
     let has_marker = |it: &Request<Vec<u8>>| String::from_utf8_lossy(it.body()).contains("squall");
     assert_eq!(
-        reason(|request| has_marker(request).then_some(422)).await,
+        reason(|it| (has_marker(it) || it.method() == Method::GET).then_some(422)).await,
         "it works as given, but with unique values POST /tokens got status 422"
     );
+}
+
+/// Stores any object that is posted to a path, under a new id from 50. Records the updates and deletes.
+#[derive(Default)]
+struct RestServer {
+    items: BTreeMap<String, serde_json::Value>,
+    count: usize,
+    changed: Vec<String>,
+}
+
+impl ApiTransport for RestServer {
+    async fn send(&mut self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+        let mut item: serde_json::Value =
+            serde_json::from_slice(request.body()).unwrap_or_default();
+        let path = request.uri().path().to_owned();
+        let is_taken =
+            self.items.values().any(|it| it["sku"].is_string() && it["sku"] == item["sku"]);
+        let found = match request.method().as_str() {
+            "POST" if is_taken => None,
+            "POST" if path.matches('/').count() == 1 => {
+                self.count += 1;
+                (item["id"], item["author"]) = (json!(49 + self.count), json!({"id": 3}));
+                Some(self.items.entry(format!("{path}/{}", item["id"])).or_insert(item).clone())
+            }
+            "GET" => self.items.get(&path).cloned(),
+            method => {
+                self.changed.push(format!("{method} {path}"));
+                self.items.contains_key(&path).then(|| json!({}))
+            }
+        };
+        let response = Response::builder().status(if found.is_some() { 200 } else { 404 });
+        Ok(response.body(found.unwrap_or_default().to_string().into_bytes()).unwrap())
+    }
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn flow_changes_only_the_items_that_it_creates() {
+    let script = r#"curl a/products --json '{"sku": "lamp"}'
+        curl -X DELETE a/products/1
+        curl -X PUT a/products/1 --json '{"price": 2}'
+        curl a/orders --json '{"product_id": 1, "product_count": 1}'
+        curl a/products/1
+        curl -X DELETE a/products/1/reviews/7
+        curl -X DELETE a/users/1
+        curl -X PUT a/carts/5 --json '{"product_id": 1}'
+        curl -X POST a/payments/5/cancel"#;
+    let mut server = RestServer::default();
+    let workload = derive(script, &mut server).await;
+
+    let expected =
+        ["POST /products", "PUT /products/{id}", "POST /orders", "DELETE /products/{id}"];
+    assert_eq!(workload.flow_writes, expected, "{workload:#?}");
+    let client = format!("{:?}", workload.write_clients.last().unwrap());
+    for part in
+        [r#""sku": String("sq${id}")"#, r#""product_id": String("${id"#, "count\": Number(1)"]
+    {
+        assert!(client.contains(part), "{part}\n{client}");
+    }
+
+    let omitted = workload.unchecked.iter().filter(|it| it.reason == effects::NOT_OWN);
+    let omitted = Vec::from_iter(omitted.map(|it| &it.request));
+    let expected = [
+        "DELETE /products/1/reviews/7",
+        "DELETE /users/1",
+        "PUT /carts/5",
+        "POST /payments/5/cancel",
+    ];
+    assert_eq!(omitted, expected);
+    let mut deleted = server.changed.iter().filter(|it| it.starts_with("DELETE"));
+    assert!(
+        deleted.all(|it| it["DELETE /products/".len()..].parse().is_ok_and(|id: u32| id >= 50))
+    );
+}
+
+/// Keeps a set of names. URLs have the number of an item, and not its id.
+#[derive(Default)]
+struct IssueServer(BTreeSet<String>);
+
+impl ApiTransport for IssueServer {
+    async fn send(&mut self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+        let sent: serde_json::Value = serde_json::from_slice(request.body()).unwrap_or_default();
+        self.0.extend(sent["name"].as_str().map(str::to_owned));
+        let number = self.0.len();
+        let body = match request.method().as_str() {
+            "GET" => json!(self.0),
+            _ => json!({"id": number + 500, "number": number, "url": format!("/issues/{number}")}),
+        };
+        Ok(Response::new(body.to_string().into_bytes()))
+    }
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn flow_adds_unique_values_to_a_set_and_uses_the_linked_number() {
+    let script =
+        r#"curl a/issues --json '{"name": "x"}'; curl a/issues; curl -X DELETE a/issues/1"#;
+    let workload = derive(script, &mut IssueServer::default()).await;
+
+    assert_eq!(workload.flow_writes, ["POST /issues", "DELETE /issues/{id}"], "{workload:#?}");
+    let client = format!("{:?}", workload.write_clients.last().unwrap());
+    assert!(client.contains("sq${id}") && client.contains("/issues/${number"), "{client}");
+}
+
+/// Has a user who exists before the run. Records the mutations for that user.
+struct SeededServer(Vec<String>);
+
+impl ApiTransport for SeededServer {
+    async fn send(&mut self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+        let text = String::from_utf8_lossy(request.body());
+        let user = json!({"id": "seeded0123456789abcdef"});
+        let body = if !text.contains("mutation") {
+            json!({"data": {"users": [user]}})
+        } else if text.contains("seeded") {
+            self.0.push(text.into_owned());
+            json!({"data": {"user": user}})
+        } else {
+            json!({"errors": [{"message": "not found"}]})
+        };
+        Ok(Response::new(body.to_string().into_bytes()))
+    }
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn mutation_does_not_delete_a_listed_item() {
+    let delete = r#"mutation { deleteUser(id: "stale0123456789abcdefg") { id } }"#;
+    let script = ["{ users { id } }", delete]
+        .map(|it| format!("curl a/graphql --json '{}'", json!({"query": it})));
+    let mut server = SeededServer(Vec::new());
+    derive(&script.join("\n"), &mut server).await;
+    assert_eq!(server.0, [""; 0]);
 }

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use http::Method;
 use squall_record::UncheckedRequest;
 
+use super::effects::Omissions;
 use super::exchange::Exchange;
 use crate::ExampleRequest;
 use crate::collection::{NOT_A_CREATION, VerifiedCollection};
+use crate::flow::EffectFlow;
 use crate::probe::ProbeResponse;
 use crate::step::RequestStep;
-use crate::url::path_only;
 
 pub(super) const UNLIKELY: &str =
     "a request with a password or without data is checked only if no other example writes";
@@ -37,8 +38,9 @@ impl ExampleUsage {
     pub(super) fn new(
         examples: &[ExampleRequest],
         variables: &BTreeMap<String, String>,
-        attempts: &BTreeMap<String, Attempt>,
+        (attempts, omissions): (&BTreeMap<String, Attempt>, &Omissions),
         collections: &[VerifiedCollection],
+        flow: Option<&EffectFlow>,
     ) -> Self {
         let route =
             |step: &RequestStep| Exchange::new(step.clone(), ProbeResponse::default()).route;
@@ -46,27 +48,27 @@ impl ExampleUsage {
         let logins = collections.iter().flat_map(|it| it.login.iter().chain(&it.write.preceding));
         let logins = Vec::from_iter(logins.map(route));
 
-        let name = |it: &ExampleRequest| format!("{} {}", it.method, path_only(&it.path));
-        let writes = examples.iter().filter(|it| !it.method.is_safe());
+        let writes = examples.iter().filter(|it| !it.is_read());
         let usable = writes.clone().filter(|it| Exchange::parse(it, variables).is_some());
-        let usable = BTreeSet::from_iter(usable.map(name));
+        let usable = BTreeSet::from_iter(usable.map(ExampleRequest::name));
         let is_written =
             |word: &str| writes.clone().any(|it| it.path.contains(word) || it.body.contains(word));
 
         let mut usage = Self::default();
         let mut seen = BTreeSet::new();
         for example in examples {
-            let name = name(example);
+            let name = example.name();
             let parsed = Exchange::parse(example, variables).map(|it| it.route);
             let is_among = |all: &[String]| {
                 parsed
                     .as_ref()
                     .is_some_and(|route| all.iter().any(|it| matches(it, route, &is_written)))
             };
-            if example.method.is_safe() {
-                usage
-                    .read_paths
-                    .extend((is_among(&reads) || is_among(&logins)).then(|| example.path.clone()));
+            let is_in_flow =
+                flow.zip(parsed.as_ref()).is_some_and(|(flow, it)| flow.routes.contains(it));
+            if example.is_read() {
+                let is_sent = is_in_flow || is_among(&reads) || is_among(&logins);
+                usage.read_paths.extend(is_sent.then(|| example.path.clone()));
                 continue;
             }
 
@@ -77,12 +79,17 @@ impl ExampleUsage {
             {
                 continue;
             }
+            let omission = parsed.as_ref().and_then(|it| omissions.get(it));
             let reason = match parsed.as_ref().map(|route| attempts.get(route)) {
+                Some(_) if is_in_flow && has_file(example) => {
+                    "it is sent without its file".to_owned()
+                }
+                Some(_) if is_in_flow => continue,
                 None => match &example.response {
                     Some(it) if it.status > 304 => {
                         format!("it was recorded with status {}", it.status)
                     }
-                    _ => NOT_A_CREATION.to_owned(),
+                    _ => format!("{} requests are not sent", example.method),
                 },
                 Some(Some(Attempt::Verified)) if !is_first => {
                     "only the first example with this method and path is checked".to_owned()
@@ -90,9 +97,15 @@ impl ExampleUsage {
                 Some(Some(Attempt::Verified)) if has_file(example) => {
                     "it is sent without its file".to_owned()
                 }
-                Some(Some(Attempt::Verified)) => continue,
+                Some(Some(Attempt::Verified)) => {
+                    let what = format!("that {name} is atomic and isolated");
+                    usage.unchecked.extend(omission.map(|it| UncheckedRequest::new(what, it)));
+                    continue;
+                }
                 _ if is_among(&reads) => continue,
+                _ if let Some(reason) = flow.and(omission) => reason.clone(),
                 Some(Some(Attempt::Failed(reason))) => reason.clone(),
+                _ if let Some(reason) = omission => reason.clone(),
                 _ if is_among(&logins) => PREPARES.to_owned(),
                 Some(Some(Attempt::Skipped(reason))) => reason.clone(),
                 Some(None) if example.method == Method::POST => UNLIKELY.to_owned(),

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::Search;
 use super::chain::Chain;
 use super::exchange::Exchange;
-use super::fields::{Place, Templates, apply, fields, markings};
-use super::flows::{is_id, prerequisites};
+use super::fields::{Place, RequestField, Templates, apply, fields, markings};
+use super::flows::{is_id, is_named_after, prerequisites};
 use super::reads::{ReadCandidate, ReadFailure};
 use crate::ApiTransport;
 use crate::collection::{self, VerifiedCollection};
@@ -65,7 +65,7 @@ impl<T: ApiTransport> Search<'_, T> {
         // An intermittent failure invalidates what was concluded from single responses.
         for step in suspects {
             if let Some(failure) = self.intermittent_failure(&step, &mut chain.session).await {
-                chain.is_sufficient = true;
+                (chain.is_sufficient, self.probe.is_unreliable) = (true, true);
                 return Err(failure);
             }
         }
@@ -196,7 +196,22 @@ impl<T: ApiTransport> Search<'_, T> {
             BTreeSet::from_iter(sent.filter(|it| it.place == Place::Body).map(|it| it.value));
         let mut overwritten = Templates::new();
         let mut searches = 0;
-        for (position, marks) in markings(&base, "squall", &shared).into_iter().enumerate() {
+        // A marker in place of another item's id would change arbitrary items.
+        let creations = Vec::from_iter(
+            chain
+                .steps
+                .iter()
+                .map(|(live, _)| live)
+                .filter(|it| !it.step.is_read() && it.step.url != base.url),
+        );
+        let is_reference = |(field, _): &(RequestField, String)| {
+            field.place == Place::Body
+                && field.value.parse::<u64>().is_ok()
+                && creations.iter().any(|it| is_named_after(field, it))
+        };
+        let mut sets = markings(&base, "squall", &shared);
+        sets.retain(|set| !set.iter().any(is_reference));
+        for (position, marks) in sets.into_iter().enumerate() {
             if searches == SEARCHES_MAX || marks.iter().all(|mark| overwritten.contains(mark)) {
                 continue;
             }

@@ -55,7 +55,7 @@ pub fn parse_postman(text: &str) -> Option<Result<PostmanRequests, String>> {
     Some(Err(error.to_owned()))
 }
 
-/// What an item inherits from its folders and from the collection.
+/// What an item inherits from its item groups and from the collection.
 #[derive(Clone, Default)]
 struct Scope<'a> {
     variables: Variables,
@@ -85,7 +85,7 @@ impl From<String> for RequestError {
     }
 }
 
-/// Appends the requests of a collection, a folder or a single item.
+/// Appends the requests of a collection, an item group or a single item.
 fn read_item(item: &Value, outer: &Scope<'_>, all: &mut PostmanRequests) -> Result<(), String> {
     let scope = outer.enter(item);
     if item["item"].is_array() {

@@ -17,7 +17,7 @@
 mod name;
 mod shape;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +39,9 @@ use name::{CallNamer, ServedContext};
 /// Maximum number of distinct calls per served request whose repetition is detected.
 const CAUSED_MAX: usize = 100;
 
+/// Maximum number of recent calls that are retained.
+const RECENT_MAX: usize = 10_000;
+
 /// Follows the calls on all connections. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct CallTracker(Arc<Mutex<TrackerState>>);
@@ -53,6 +56,8 @@ struct TrackerState {
     count: u64,
     /// The calls that got a response, if the run needs them.
     log: Option<Vec<Call>>,
+    /// The last of those calls, from the first use of [`CallTracker::take_recent`].
+    recent: Option<VecDeque<Call>>,
 }
 
 #[derive(Default)]
@@ -93,11 +98,12 @@ impl CallTracker {
             let mut state = state.lock();
             let (message, call) = state.receive(at, received)?;
             let hold = state.fire(message, &call);
-            if let Some(log) = &mut state.log
-                && message == CallMessage::Response
-                && call.caller != call.callee
-            {
-                log.push(call);
+            if message == CallMessage::Response && call.caller != call.callee {
+                state.log.iter_mut().for_each(|log| log.push(call.clone()));
+                if let Some(recent) = &mut state.recent {
+                    recent.drain(..recent.len().saturating_sub(RECENT_MAX));
+                    recent.push_back(call);
+                }
             }
             hold
         })
@@ -105,16 +111,23 @@ impl CallTracker {
 
     /// Returns the logged calls between the hosts that `names` has.
     pub(crate) fn take_log(&self, names: &BTreeMap<HostId, String>) -> Vec<ObservedCall> {
-        let log = self.0.lock().log.take().unwrap_or_default();
-        let named = log.into_iter().filter_map(
-            |Call { caller, callee, name, at, serves_itself, .. }| {
-                let caller = names.get(&caller)?.clone();
-                let callee = names.get(&callee)?.clone();
-                Some(ObservedCall { at, caller, callee, name, serves_itself })
-            },
-        );
-        named.collect()
+        named(self.0.lock().log.take().unwrap_or_default(), names)
     }
+
+    /// Like [`Self::take_log`], for the calls since the previous use.
+    pub(crate) fn take_recent(&self, names: &BTreeMap<HostId, String>) -> Vec<ObservedCall> {
+        named(self.0.lock().recent.replace(VecDeque::new()).unwrap_or_default().into(), names)
+    }
+}
+
+fn named(calls: Vec<Call>, names: &BTreeMap<HostId, String>) -> Vec<ObservedCall> {
+    let named =
+        calls.into_iter().filter_map(|Call { caller, callee, name, at, serves_itself, .. }| {
+            let caller = names.get(&caller)?.clone();
+            let callee = names.get(&callee)?.clone();
+            Some(ObservedCall { at, caller, callee, name, serves_itself })
+        });
+    named.collect()
 }
 
 impl TrackerState {

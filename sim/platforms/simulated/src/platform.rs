@@ -39,6 +39,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::ContainerExec;
 use crate::call_spans::CallSpans;
+use crate::calls::CallTracker;
 use crate::computation::Computations;
 use crate::contacts::ContactLog;
 use crate::failpoints::FailpointTable;
@@ -84,6 +85,7 @@ pub(super) struct PlatformOptions {
     pub(super) hosts: HostTable,
     pub(super) guests: GuestTable,
     pub(super) call_spans: CallSpans,
+    pub(super) calls: Option<CallTracker>,
 }
 
 #[derive(Default)]
@@ -364,6 +366,13 @@ impl Platform for SimulatedPlatform {
 
     fn calls(&self) -> Vec<squall_check::impact::CallSpan> {
         self.options.call_spans.all()
+    }
+
+    fn take_recent_calls(
+        &self,
+        names: &BTreeMap<HostId, String>,
+    ) -> Vec<squall_runner::call_inventory::ObservedCall> {
+        self.options.calls.as_ref().map(|calls| calls.take_recent(names)).unwrap_or_default()
     }
 
     fn take_transfers(&self) -> Option<Vec<squall_runner::platform::DataTransfer>> {

@@ -192,7 +192,9 @@ impl RunObservers {
         let failpoints = FailpointTable::new(options, hosts.clone(), file_writes);
         let mut triggers = scenario.steps().filter_map(|step| step.when.as_ref());
         // With the SDK, a command can request such a failpoint.
-        let has_trigger = scenario.provides_sdk() || triggers.any(Failpoint::is_on_calls);
+        let has_trigger = scenario.provides_sdk()
+            || triggers.any(Failpoint::is_on_calls)
+            || scenario.phases.iter().any(|phase| phase.length.write().is_some());
         let logs_calls = options.calls.is_some();
         let has_experiments = scenario.phases.iter().any(|phase| phase.is_experiment);
         Self {
@@ -297,6 +299,7 @@ impl RunObservers {
             hosts: self.hosts.clone(),
             guests,
             call_spans: self.call_spans.clone().unwrap_or_default(),
+            calls: self.calls.clone(),
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::mem::take;
 
-use squall_record::{Experiment, RequestImpact, RunRecord, Verdict};
+use squall_record::{Experiment, RequestImpact, RunRecord, Scope, Verdict, WriteRule};
 
 use super::{NamedRun, anchor, sections, with_overview};
 use crate::escape::HtmlEscaped;
@@ -28,6 +28,7 @@ pub(super) fn write<W: Write>(
         writeln!(out, "<header>\n<p class=\"brand\">Squall</p>\n<h1>{scenario}</h1>")?;
         sections::headline(out, record)?;
         write_list(out, record.experiments(), |experiment| link(&runs, experiment))?;
+        write_rules(out, record.scope())?;
 
         if record.experiments().iter().any(|it| link(&runs, it).is_none()) {
             writeln!(
@@ -71,6 +72,36 @@ pub(super) fn write_list(
     }
     sections::end_section(out)?;
     write_dependencies(out, all)
+}
+
+/// Writes the result of each rule for each write.
+pub(super) fn write_rules(out: &mut impl Write, scope: &Scope) -> io::Result<()> {
+    if scope.writes.is_empty() {
+        return Ok(());
+    }
+    let headings = WriteRule::ALL.map(|rule| rule.to_string());
+    let columns = ["write"].into_iter().chain(headings.iter().map(String::as_str));
+    sections::section(out, "Writes", &Vec::from_iter(columns))?;
+
+    for (write, rules) in &scope.writes {
+        write!(out, "<tr><th scope=\"row\">{}</th>", HtmlEscaped(write))?;
+        // The kept items show nothing of a write without a visible effect.
+        let is_checked = scope.unchecked.iter().all(|it| it.request != *write);
+        for rule in WriteRule::ALL {
+            let (class, text) = match rules.get(&rule).filter(|_| is_checked) {
+                Some(holds) => (sections::mark(Some(*holds)).0, if *holds { "ok" } else { "FAIL" }),
+                None => ("", "not checked"),
+            };
+            write!(out, "<td class=\"text {class}\">{text}</td>")?;
+        }
+        writeln!(out, "</tr>")?;
+    }
+    sections::end_section(out)?;
+    writeln!(
+        out,
+        "<p class=\"note\">Only an update or a delete can be <i>visible</i>, and <i>atomic</i> needs a call or a sync \
+         that can fail. The table omits cancelled runs, and the writes that are not sent.</p>"
+    )
 }
 
 /// Writes what the faults of each service did to each kind of request.

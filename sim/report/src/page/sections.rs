@@ -42,6 +42,7 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
     if record.experiments().len() > 1 {
         super::experiments::write_list(out, record.experiments(), |_| None)?;
     }
+    super::experiments::write_rules(out, record.scope())?;
     write_outcome(out, record)?;
     writeln!(out, "</header>")
 }

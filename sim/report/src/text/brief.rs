@@ -124,7 +124,10 @@ impl<W: Write> TextReport<W> {
         // The alignment is given up if that makes the line fit.
         let rest = available.saturating_sub(detail.chars().count());
         let width = if name.chars().count() <= rest { width.min(rest) } else { width };
-        let line = format!("  {style}{label:5}{style:#} {name:width$}   {detail}");
+        // After a long name, the detail would be wrapped into a narrow column.
+        let has_room = name.chars().count() <= rest.max(NAME_WIDTH_MAX);
+        let separator = if has_room { "   " } else { "\n          " };
+        let line = format!("  {style}{label:5}{style:#} {name:width$}{separator}{detail}");
         writeln!(self.out, "{}", line.trim_end())?;
         self.out.flush()
     }

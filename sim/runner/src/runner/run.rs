@@ -4,6 +4,7 @@
 //! Out of scope: checking the results, which `phases` does.
 
 mod branch;
+mod effects;
 mod ending;
 mod exit_limit;
 mod experiment;
@@ -25,7 +26,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
-use squall_record::{Event, Expectation, Experiment, Invariant, micros};
+use squall_record::{EffectLog, Event, Expectation, Experiment, Invariant, micros};
 use squall_scenario::file::{PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_workload::client;
@@ -61,6 +62,7 @@ pub(super) struct PhaseBounds {
 pub(super) struct ScenarioEnd {
     pub(super) run_errors: Vec<Invariant>,
     pub(super) experiments: Vec<Experiment>,
+    pub(super) effects: EffectLog,
     /// See [`squall_record::RunRecord::quiet_period_us`].
     pub(super) quiet_period_us: Option<Range<u64>>,
     /// See [`squall_record::RunRecord::quiet_seconds_us`].
@@ -105,6 +107,9 @@ pub(super) struct ScenarioRun<'a> {
     failpoints: failpoints::Failpoints,
     branch: branch::BranchState,
     experiments: Vec<Experiment>,
+    flows: Vec<effects::CheckedFlow<'a>>,
+    kept: Vec<effects::Kept<'a>>,
+    effects: EffectLog,
     /// When the faults were healed, during an ending. It remains set if an experiment ends the run.
     healed_us: Option<u64>,
     quiet_period_us: Option<Range<u64>>,
@@ -146,6 +151,9 @@ impl<'a> ScenarioRun<'a> {
             failpoints: failpoints::Failpoints::default(),
             branch: branch::BranchState::new(runner),
             experiments: Vec::new(),
+            flows: effects::CheckedFlow::all(runner, clients, recorder),
+            kept: Vec::new(),
+            effects: EffectLog::default(),
             healed_us: None,
             quiet_period_us: None,
             quiet_seconds_us: None,
@@ -182,6 +190,7 @@ impl<'a> ScenarioRun<'a> {
             if is_tested && !self.begin_experiment(phase).await {
                 break;
             }
+            self.keep_items(&scenario.phases[part.phases.clone()]).await;
             let from_us = micros(self.runner.platform.now());
             // The trace of an experiment must not depend on whether another follows it.
             self.part(part, number == last && !is_tested, &bounds_sender).await;
@@ -194,9 +203,13 @@ impl<'a> ScenarioRun<'a> {
 
         self.end_scenario(timeline).await;
         self.run_errors.extend(workload_results.await);
-        self.end(Ending::Run, &self.runner.rules()).await;
-        let Self { run_errors, experiments, quiet_period_us, quiet_seconds_us, .. } = self;
-        ScenarioEnd { run_errors, experiments, quiet_period_us, quiet_seconds_us }
+        let rules = self.runner.rules();
+        if self.end(Ending::Run, &rules).await && !self.kept.is_empty() && !self.has_failed(&rules)
+        {
+            self.read_kept_items().await;
+        }
+        let Self { run_errors, experiments, effects, quiet_period_us, quiet_seconds_us, .. } = self;
+        ScenarioEnd { run_errors, experiments, effects, quiet_period_us, quiet_seconds_us }
     }
 
     fn begin(&mut self, all: Vec<RunningStep>) {
@@ -261,6 +274,10 @@ impl<'a> ScenarioRun<'a> {
             let wait =
                 RolloutWait { target: target.as_ref(), start, within: *within, is_experiment };
             rollout = Some(self.roll_out(&deployments, wait).await);
+        }
+
+        if let PartEnd::Trials(write) = &part.ends {
+            Box::pin(self.try_write(write)).await;
         }
 
         let end = wait_for_part_end(self.runner, self.commands, part, start, is_last, &started);
@@ -481,6 +498,6 @@ async fn wait_for_part_end(
             runner.stop_clients(clients).await
         }
         PartEnd::Sent(at_most) => runner.wait_for_exits(clients, *at_most + time_limit).await,
-        PartEnd::RolledOut { .. } => runner.stop_clients(clients).await,
+        PartEnd::RolledOut { .. } | PartEnd::Trials(_) => runner.stop_clients(clients).await,
     }
 }

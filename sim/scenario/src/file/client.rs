@@ -1,6 +1,7 @@
 //! `clients`: the HTTP requests that a scenario sends, and their rate.
 
 mod check;
+mod effects;
 mod environment;
 mod extract;
 mod flow;
@@ -26,6 +27,7 @@ use operation::RawOperation;
 use response::RawResponseCheck;
 
 pub use check::check_all;
+pub use effects::{EffectSettings, WriteKind, read_or_write_name};
 pub use environment::{ClientEnvironment, is_environment_name};
 pub use extract::ResponseExtractor;
 pub use flow::{BodyTemplate, FlowRequest, FlowStep, absolute_url, header};
@@ -62,6 +64,8 @@ pub struct ScenarioClient {
     pub ignore_status: Vec<StatusRange>,
     /// Whether the client's load is off until a phase or a step turns it on.
     pub idle: bool,
+    /// Set if the effects of the flow's writes on its reads are checked.
+    pub effects: Option<EffectSettings>,
     /// Whether all users start with the session of the first login.
     pub share_login: bool,
     /// Whether connections are reused across requests.
@@ -128,6 +132,7 @@ impl ScenarioClient {
             no_effect: NO_EFFECT.to_vec(),
             ignore_status: Vec::new(),
             idle: false,
+            effects: None,
             share_login: false,
             keep_alive: false,
             keep_body: false,
@@ -249,6 +254,10 @@ pub(super) struct RawClient {
     /// Send nothing until a `load` turns the client on. Default: false.
     #[serde(default, skip_serializing_if = "is_default")]
     idle: bool,
+    /// Check the effect of each write of `flow` on its reads: `{}`, or `{lag: 2m}`. Without `rate` and
+    /// `think_time`, the client sends no other load. Default: not checked.
+    #[serde(serialize_with = "values::changes")]
+    effects: Option<Located<EffectSettings>>,
     /// Run `login` once, and give all users its cookies and captures. Default: false.
     #[serde(default, skip_serializing_if = "is_default")]
     share_login: bool,
@@ -339,6 +348,10 @@ impl RawClient {
         let flow = steps.map(read_steps);
 
         self.check_settings(pace, problems);
+        if let Some(flow) = flow.as_ref().filter(|_| self.effects.is_some() && problems.is_empty())
+        {
+            problems.check(line, effects::check_flow(flow));
+        }
         Some(ScenarioClient {
             name: self.name,
             flow: flow?,
@@ -353,7 +366,8 @@ impl RawClient {
             strict: self.strict.unwrap_or(true),
             no_effect: self.no_effect.map_or(NO_EFFECT.to_vec(), |list| list.value.0),
             ignore_status: self.ignore_status.map(|list| list.0).unwrap_or_default(),
-            idle: self.idle,
+            idle: self.idle || (self.rate.is_none() && self.think_time.is_none()),
+            effects: self.effects.map(|effects| effects.value),
             share_login: self.share_login,
             keep_alive: self.keep_alive,
             keep_body: self.keep_body,
@@ -407,6 +421,7 @@ impl RawClient {
         let found = match (self.rate, self.think_time) {
             (Some(Every(period)), None) => return Ok(RequestPace::Open { period }),
             (None, Some(pause)) => return closed_loop(pause.value.0),
+            (None, None) if self.effects.is_some() => return closed_loop(Duration::from_secs(1)),
             (None, None) => "neither",
             _ => "both",
         };
@@ -573,6 +588,7 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
             SingleOrMany(list.to_vec())
         }),
         idle: client.idle,
+        effects: client.effects.map(Into::into),
         share_login: client.share_login,
         keep_alive: client.keep_alive,
         keep_body: client.keep_body,

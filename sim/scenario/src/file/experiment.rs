@@ -111,7 +111,9 @@ impl Scenario {
     pub fn replace_experiments(&mut self) {
         if self.phases.iter().any(|phase| phase.is_experiment) {
             let changes_nothing = |it: &ScenarioPhase| {
-                it.load.is_empty() && it.steps.iter().all(|step| step.action.is_repeated_command())
+                it.load.is_empty()
+                    && it.length.write().is_none()
+                    && it.steps.iter().all(|step| step.action.is_repeated_command())
             };
             self.phases.retain(|it| !it.is_experiment || changes_nothing(it));
             self.phases.iter_mut().for_each(|phase| phase.is_experiment = false);

@@ -1,4 +1,4 @@
-//! The length of a phase: a duration, a number of requests, or until a rollout or a workload ends.
+//! The length of a phase: a duration, a number of requests, or until a rollout, a workload or the trials of a write end.
 
 use std::time::Duration;
 
@@ -27,12 +27,17 @@ pub enum PhaseLength {
     },
     /// The phase lasts until this command exits.
     Workload(ExecStep),
+    /// The phase lasts until the trials of this write have ended. No client sends other load.
+    Write(Located<String>),
 }
 
 /// Minimum phase duration. Request records have microsecond resolution, and timers fire up to a
 /// millisecond late.
 const DURATION_MIN: Duration = Duration::from_millis(1);
 const DURATION_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// The time within which the trials of a write end.
+pub const TRIALS_MAX: Duration = Duration::from_hours(8);
 
 /// Extra time after a request's timeout within which its outcome is recorded.
 pub const TIMEOUT_SLACK: Duration = Duration::from_secs(1);
@@ -42,7 +47,7 @@ impl PhaseLength {
     pub fn fixed(&self) -> Option<Duration> {
         match self {
             Self::For(duration) => Some(*duration),
-            Self::Requests(_) | Self::Rollout { .. } | Self::Workload(_) => None,
+            Self::Requests(_) | Self::Rollout { .. } | Self::Workload(_) | Self::Write(_) => None,
         }
     }
 
@@ -50,6 +55,14 @@ impl PhaseLength {
     pub fn workload(&self) -> Option<&ExecStep> {
         match self {
             Self::Workload(exec) => Some(exec),
+            _ => None,
+        }
+    }
+
+    /// Returns the write whose trials the phase makes, if any.
+    pub fn write(&self) -> Option<&Located<String>> {
+        match self {
+            Self::Write(name) => Some(name),
             _ => None,
         }
     }
@@ -69,6 +82,7 @@ impl PhaseLength {
             Self::For(duration) => *duration,
             Self::Rollout { within, .. } => *within,
             Self::Workload(exec) => exec.within.map_or(WORKLOAD_TIMEOUT, |time| time.0),
+            Self::Write(_) => TRIALS_MAX,
             Self::Requests(count) => {
                 let one = clients.iter().zip(paces).filter_map(|(client, pace)| {
                     let pause = match (*pace)? {
@@ -159,6 +173,7 @@ pub(super) fn to_raw(length: &PhaseLength) -> Lengths {
         PhaseLength::For(duration) => (Some(Time(*duration)), None, None, None),
         PhaseLength::Requests(count) => (None, Some(BoundedInteger(*count)), None, None),
         PhaseLength::Workload(exec) => (None, None, None, Some(exec.clone().into())),
+        PhaseLength::Write(_) => (None, None, None, None),
         PhaseLength::Rollout { target, within } => {
             let rollout = target.clone();
             let within = Time(*within);

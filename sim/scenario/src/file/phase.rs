@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_yaml::FileProblems;
+use squall_yaml::{FileProblems, InvalidValue, suggestion};
 
 use super::Located;
 use super::client::ScenarioClient;
@@ -76,7 +76,7 @@ pub(super) struct RawPhase {
     /// Name of a phase that is tested on its own: the system must recover from it, and its writes are
     /// read back. Experiments follow all other phases. Alternative to `phase`.
     experiment: Option<Located<String>>,
-    /// Duration of the phase. Set exactly one of `for`, `requests`, `wait` and `workload`.
+    /// Duration of the phase. Set exactly one of `for`, `requests`, `wait`, `workload` and `write`.
     r#for: Option<Time>,
     /// End the phase when each active client has run its request or `flow` this many times. Active
     /// clients must use `think_time`, not `rate`. Alternative to `for`.
@@ -86,6 +86,9 @@ pub(super) struct RawPhase {
     /// Run a command and end the phase when it exits. Steps that are not yet due are then skipped,
     /// and those with `for` are undone. Alternative to `for`.
     workload: Option<RawWorkload>,
+    /// In an experiment, check that this write of a client with `effects` is visible, atomic and
+    /// isolated: `POST /orders`. Alternative to `for`.
+    write: Option<Located<String>>,
     /// Load from the start of this phase until the next change: `off`, `on`, a rate (`100/s`), a
     /// think time (`500ms`), or a mapping from client name to one of these. Default: unchanged.
     load: Option<RawLoad>,
@@ -121,6 +124,7 @@ pub(super) fn default_phases(
         requests: None,
         wait: None,
         workload: None,
+        write: None,
         load: None,
         explore,
         steps: Vec::new(),
@@ -218,7 +222,17 @@ fn read(
         let message = "`skip_healthchecks` and `heal_after_exits` apply only to an experiment";
         problems.add_with_help(line, message, "remove the key, or write `experiment: NAME`");
     }
-    let length = length::one_of((form.r#for, form.requests, form.wait, form.workload));
+    let lengths = (form.r#for, form.requests, form.wait, form.workload);
+    let length = match form.write {
+        Some(write) => {
+            let is_alone = matches!(lengths, (None, None, None, None))
+                && form.load.is_none()
+                && form.steps.is_empty()
+                && form.expect.0.is_empty();
+            trials_of(write, is_experiment && is_alone, clients)
+        }
+        None => length::one_of(lengths),
+    };
     let length = problems.check(name.line, length)?;
     if let Some(explore) = &form.explore {
         if length.fixed().is_none() && length.workload().is_none() {
@@ -249,6 +263,28 @@ fn read(
     })
 }
 
+/// Returns the length of a phase with `write`. `is_alone` is true for an experiment that has nothing else.
+fn trials_of(
+    write: Located<String>,
+    is_alone: bool,
+    clients: &[ScenarioClient],
+) -> Result<PhaseLength, InvalidValue> {
+    let writes = clients.iter().flat_map(ScenarioClient::checked_writes);
+    let names = Vec::from_iter(writes.map(|(_, name)| name));
+    let message = format!("no client with `effects` has the write `{}`", write.value);
+    if !is_alone {
+        let message =
+            "`write` needs an experiment without another length, load, steps or expectations";
+        Err(InvalidValue::new(message, "write `{experiment: NAME, write: POST /orders}`"))
+    } else if names.is_empty() {
+        Err(InvalidValue::new(message, "add `effects: {}` to the client"))
+    } else if !names.contains(&write.value) {
+        Err(InvalidValue::new(message, suggestion(&write.value, &names)))
+    } else {
+        Ok(PhaseLength::Write(write))
+    }
+}
+
 pub(super) fn to_raw(phase: &ScenarioPhase, clients: &[ScenarioClient]) -> RawPhase {
     let (r#for, requests, wait, workload) = length::to_raw(&phase.length);
     let steps = phase.steps.iter().map(|one| step::to_raw(one, clients));
@@ -259,6 +295,7 @@ pub(super) fn to_raw(phase: &ScenarioPhase, clients: &[ScenarioClient]) -> RawPh
         requests,
         wait,
         workload,
+        write: phase.length.write().cloned(),
         load: (!phase.load.is_empty()).then(|| load::to_raw(&phase.load, clients)),
         explore: phase.explore.clone().map(Into::into),
         steps: steps.collect(),

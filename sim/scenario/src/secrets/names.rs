@@ -84,7 +84,7 @@ pub(super) fn is_plural(name: &str) -> bool {
 }
 
 /// Returns true if an HTTP header, parameter or field with this name holds a credential.
-pub(super) fn is_credential_name(name: &str) -> bool {
+pub fn is_credential_name(name: &str) -> bool {
     // The brackets of a form field such as `user[password]`.
     let name = name.replace("%5B", " ").replace("%5D", " ");
     let joined = words(&name).concat();

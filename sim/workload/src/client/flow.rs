@@ -8,15 +8,14 @@ use squall_host::{Host, Shutdown};
 use squall_record::{
     Access, Failure, HttpExchange, HttpResult, Name, Operation, Outcome, PropertyExample,
 };
-use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{
     FlowRequest, FlowStep, OperationValue, Pagination, StatusRange,
 };
 use squall_scenario::file::generate::{ID_VARIABLE, USER_VARIABLE};
+use squall_scenario::file::{HttpUrl, ScenarioClient};
 use tokio::time::{Instant, sleep_until};
 
 use crate::client::call::{CallFailure, RequestSender};
-use crate::client::capture;
 use crate::client::check::{Accepted, check};
 use crate::client::cookies::CookieJar;
 use crate::client::extract::{Patterns, ResponseReader, normalize};
@@ -25,6 +24,7 @@ use crate::client::pagination::PageReader;
 use crate::client::results::StepViolation;
 use crate::client::session::{ClientSessions, Session};
 use crate::client::template::{Scope, Variables};
+use crate::client::{capture, redirect};
 use crate::recorder::{ExtractedValues, Recorder, Ticket};
 
 /// Maximum length in bytes of an example response body.
@@ -50,19 +50,21 @@ pub(super) struct FlowRunner {
 }
 
 /// The result of sending a request once.
-struct Attempt {
-    result: HttpResult,
-    effect: Outcome,
+pub(super) struct Attempt {
+    pub(super) result: HttpResult,
+    pub(super) effect: Outcome,
     values: ExtractedValues,
     /// The response's values, or the reason why the attempt failed.
-    accepted: Result<Accepted, String>,
+    pub(super) accepted: Result<Accepted, String>,
     /// Whether the response indicates that the session is no longer valid.
-    needs_login: bool,
+    pub(super) needs_login: bool,
     /// Whether the response was rejected after a redirect, or despite a status below 400.
-    is_unexpected: bool,
+    pub(super) is_unexpected: bool,
     /// The start of the body, if the response violates the step's checks.
     wrong_body: Option<String>,
-    body: Bytes,
+    pub(super) body: Bytes,
+    /// The target of a redirect that was not followed.
+    pub(super) location: Option<HttpUrl>,
 }
 
 impl FlowRunner {
@@ -299,6 +301,18 @@ impl FlowRunner {
         is_ok.then_some(captured)
     }
 
+    /// Sends a request once. It is recorded, but is not an operation, and not part of the client's tally.
+    pub(super) async fn send(
+        &self,
+        request: &FlowRequest,
+        variables: &Variables,
+        session: &mut Session,
+    ) -> (Ticket, Attempt) {
+        let scope = self.scope(variables);
+        let ticket = self.record_sent(request, self.recorded(request, scope));
+        (ticket, self.recorded_attempt(ticket, request, scope, session, false).await)
+    }
+
     /// Sends a request once and records the result.
     async fn recorded_attempt(
         &self,
@@ -314,7 +328,7 @@ impl FlowRunner {
         self.recorder.record_outcome(ticket, attempt.result, &attempt.values);
         let is_login = self.client.login.iter().any(|step| is_step(step, request));
         let is_rejected = [attempt.effect, attempt.result.classify()].contains(&Outcome::Failed);
-        if !request.method.is_safe() && !is_login && !is_rejected {
+        if !request.is_read() && !is_login && !is_rejected {
             self.recorder.record_access(Access::Writes);
         }
         if let Some(exchange) = captured {
@@ -401,7 +415,18 @@ impl FlowRunner {
         let is_unexpected = accepted.is_err() && (exchange.redirects > 0 || status < 400);
         let wrong_body = is_violation.then(|| String::from_utf8_lossy(&example(body)).into_owned());
         let body = body.clone();
-        Attempt { result, effect, values, accepted, needs_login, is_unexpected, wrong_body, body }
+        let location = redirect::location(&exchange.last.url, &exchange.response);
+        Attempt {
+            result,
+            effect,
+            values,
+            accepted,
+            needs_login,
+            is_unexpected,
+            wrong_body,
+            body,
+            location,
+        }
     }
 
     /// Adds an attempt whose outcome has been recorded to the client's tally.
@@ -486,7 +511,7 @@ impl FlowRunner {
     }
 
     /// Returns the variables of a new iteration. Generated variables shadow the built-in ones.
-    fn variables(&self, user: u32) -> Variables {
+    pub(super) fn variables(&self, user: u32) -> Variables {
         let mut variables = Variables::new();
         if self.records_requests {
             variables.insert(ID_VARIABLE.to_owned(), self.sessions.next_id().into());
@@ -534,6 +559,7 @@ impl Attempt {
             is_unexpected: false,
             wrong_body: None,
             body: Bytes::new(),
+            location: None,
         }
     }
 }

@@ -17,6 +17,7 @@ use crate::common::{err, isolated, offline_engine, out};
 const TUTORIAL: &str = "docs/src/tutorial.md";
 const PYTEST_TUTORIAL: &str = "docs/src/tutorial-pytest.md";
 const UPGRADE_TUTORIAL: &str = "docs/src/tutorial-upgrade.md";
+const WRITES_TUTORIAL: &str = "docs/src/tutorial-writes.md";
 const FIX_GUIDE: &str = "docs/src/fix.md";
 
 #[test]
@@ -24,9 +25,9 @@ fn console_blocks_show_the_output_of_their_commands() {
     let pages = markdown_files(&root());
     assert!(pages.contains(&root().join(TUTORIAL)), "{pages:?}");
     let pages = pages.iter().map(|path| path.strip_prefix(root()).unwrap().to_str().unwrap());
-    for page in pages
-        .filter(|page| ![TUTORIAL, PYTEST_TUTORIAL, UPGRADE_TUTORIAL, FIX_GUIDE].contains(page))
-    {
+    for page in pages.filter(|page| {
+        ![TUTORIAL, PYTEST_TUTORIAL, UPGRADE_TUTORIAL, WRITES_TUTORIAL, FIX_GUIDE].contains(page)
+    }) {
         check_page(page, |language, block| match language {
             "console" if !is_from_a_tutorial(block) => run_block(page, block, &mut shell(&root())),
             _ => block.to_owned(),
@@ -62,6 +63,13 @@ fn pytest_tutorial_shows_the_output_of_its_commands() {
 #[ignore = "takes five minutes"]
 fn upgrade_tutorial_shows_the_output_of_its_commands() {
     check_tutorial(UPGRADE_TUTORIAL, "examples/tutorials/migration", &["shop.py", "k8s.yaml"]);
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+#[ignore = "takes a minute"]
+fn writes_tutorial_shows_the_output_of_its_commands() {
+    check_tutorial(WRITES_TUTORIAL, "examples/tutorials/bank", &["bank.py", "example.curl"]);
 }
 
 /// Returns true if a tutorial shows every line of a block, so that the tutorial's test checks them.

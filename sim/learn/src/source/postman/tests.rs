@@ -83,7 +83,7 @@ fn bodies_of_each_mode_are_encoded() {
 }
 
 #[test]
-fn folders_pass_on_authentication_and_variables() {
+fn item_groups_pass_on_authentication_and_variables() {
     let key = |place: &str| json!({"type": "apikey", "apikey": {"key": "Key", "value": "k", "in": place}});
     let mut root = collection(json!([
         {"request": "a/1"},

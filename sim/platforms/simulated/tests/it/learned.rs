@@ -76,7 +76,7 @@ fn derive(mode: &str, examples: &[ExampleRequest]) -> DerivedWorkload {
     let runtime = builder.enable_time().start_paused(true).build().unwrap();
     let origin = "http://localhost:8080";
     let workload =
-        runtime.block_on(derive_from_examples(origin, examples, &[], &variables, &mut app));
+        runtime.block_on(derive_from_examples(origin, examples, (&[], &[]), &variables, &mut app));
     let text = format!("{workload:?}");
     assert!(!text.contains(PASSWORD) && !text.contains("Tok"), "{text}");
     // Discovery returns the workload from a child process, as JSON.
@@ -216,12 +216,9 @@ fn test_suite_with_several_users_failures_updates_and_deletes_yields_its_collect
     let unchecked = Vec::from_iter(workload.unchecked.iter().map(ToString::to_string));
     assert_contains(
         &unchecked.join("\n"),
-        &[
-            "POST /login is not checked: it only prepares other writes",
-            "PUT /orders/1 is not checked: taken for an update or a delete, which the experiments do not send",
-            "DELETE /orders/1 is not checked: taken for an update or a delete, which the experiments do not send",
-        ],
+        &["POST /login is not checked: it only prepares other writes"],
     );
+    assert_contains(&workload.flow_writes.join(", "), &["PUT /orders/{id}", "DELETE /orders/{id}"]);
     assert_run("bearer", &workload, true);
 }
 

@@ -32,7 +32,13 @@ impl ScenarioRun<'_> {
             RunRecord { contacts: runner.platform.contacts(), ..runner.journal.timeline() };
         let time = late_effects::wait_time(phase, &so_far, runner.platform.now());
         let rules = runner.rules().with_short_quiet();
-        if !time.is_zero() && rules.recovery.is_some() {
+        // The trials of a write follow each other without such a wait anyway.
+        let last = self.experiments.last().and_then(|last| {
+            runner.scenario.phases.iter().find(|it| it.is_experiment && it.name.value == last.name)
+        });
+        let continues_trials =
+            phase.length.write().and(last.and_then(|it| it.length.write())).is_some();
+        if !time.is_zero() && !continues_trials && rules.recovery.is_some() {
             self.run_load(Load::Reduced, time).await;
             let healed_us = micros(runner.platform.now());
             let is_quiet = self.wait_until_quiet(&rules, healed_us).await;
@@ -83,10 +89,14 @@ impl ScenarioRun<'_> {
         let has_ended = (may_be_short
             && self.end(Ending::Experiment, &rules.clone().with_short_quiet()).await)
             || self.end(Ending::Experiment, &rules).await;
+        // The explanation of a lost write is better than that of a changed item.
+        if has_ended && !self.kept.is_empty() && !self.has_failed(&rules) {
+            self.read_kept_items().await;
+        }
         let has_passed = has_ended && !self.has_failed(&rules);
 
         let record = RunRecord { origin: notes::origin(&runner.scenario), ..self.record_so_far() };
-        let experiment = Experiment {
+        let mut experiment = Experiment {
             name: phases[part.phases.start].name.value.clone(),
             verdict: if has_passed { Verdict::Passed } else { Verdict::Inconclusive },
             reason: self.faults.coverage.lock().reason_for_no_effect(from_us),
@@ -98,6 +108,23 @@ impl ScenarioRun<'_> {
                 from_us,
             )
         };
+        let is_trial = phases[part.phases.start].length.write().is_some();
+        if let Some(trials) = self.effects.writes.last().filter(|_| is_trial) {
+            // Each of its many faults is short, so their total effect on requests means nothing.
+            let Experiment { name, verdict, from_us, exits, .. } = experiment;
+            let described = squall_effects::describe(trials);
+            let (description, reason) =
+                (described.clone().ok(), described.err().map(str::to_owned));
+            experiment = Experiment {
+                name,
+                verdict,
+                from_us,
+                exits,
+                description,
+                reason,
+                ..Experiment::default()
+            };
+        }
         if has_passed {
             self.healed_us = None;
             runner.progress.experiment_passed(&experiment);
@@ -115,6 +142,7 @@ impl ScenarioRun<'_> {
         };
         has_failed_check
             || self.run_errors.iter().any(|it| it.passed == Some(false))
+            || !squall_effects::check(&self.effects).failures.is_empty()
             || verdict::has_failed(rules, &self.record_so_far())
     }
 

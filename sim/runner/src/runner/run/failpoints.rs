@@ -39,6 +39,10 @@ struct ArmedStep {
 }
 
 impl Failpoints {
+    pub(super) fn fired_count(&self) -> usize {
+        self.fired.len()
+    }
+
     /// Waits until an armed failpoint fires, and returns its event id. Cancel-safe.
     pub(super) async fn next_hit(&mut self) -> (usize, FailpointHit) {
         poll_fn(|cx| {

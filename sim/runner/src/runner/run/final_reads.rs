@@ -21,7 +21,7 @@ const RETRY_DELAYS_S: [u64; 16] =
     [1, 2, 4, 8, 16, 32, 64, 200, 250, 300, 400, 500, 700, 900, 7_200, 0];
 
 /// The longest `lag` for which attempts are repeated on a real platform, and in the simulation.
-const LAG_MAX: Duration = Duration::from_secs(300);
+pub(super) const LAG_MAX: Duration = Duration::from_secs(300);
 const SIMULATED_LAG_MAX: Duration = Duration::from_secs(2 * 3_600);
 
 /// The longest `lag` for which the writes of one experiment are read back. If some are still missing, the

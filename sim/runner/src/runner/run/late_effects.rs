@@ -22,7 +22,10 @@ pub(super) fn wait_time(phase: &ScenarioPhase, so_far: &RunRecord, now: Duration
         }
         _ => Vec::new(),
     }));
-    running.retain(|it| pods.is_among(it.container.as_str(), &names));
+    // The trials of a write may kill any container.
+    running.retain(|it| {
+        phase.length.write().is_some() || pods.is_among(it.container.as_str(), &names)
+    });
 
     let connections = so_far.connections();
     let depends = |caller: &Name, callee: &Name| {

@@ -30,7 +30,7 @@ impl ScenarioRun<'_> {
         }
     }
 
-    fn start_step(&mut self, step: &ScenarioStep) {
+    pub(super) fn start_step(&mut self, step: &ScenarioStep) {
         let now = self.now();
         let end = self.now() + DURATION_MAX;
         let mut events = step_events(step, now..end, end, &mut self.last_id).into_iter();

@@ -1,0 +1,30 @@
+//! Decides whether writes keep data right, without knowledge of the application.
+//!
+//! The *effect* of a write is the difference between the reads before and after it, as observed without faults.
+//! [`check`] compares it with the difference under faults and with concurrent copies. It is a pure function of the
+//! record's [`squall_record::EffectLog`].
+//!
+//! | module | contents |
+//! |---|---|
+//! | `snapshot` | the responses to the reads of a flow at one time, and the shape of a write's response |
+//! | `diff` | the changes between two snapshots |
+//! | `effect` | the changes that all samples have, and how a trial differs from them |
+//! | `rules` | the rules for one trial, and when a violation is confirmed |
+//! | `updates` | the fields to which the rule `visible` applies |
+//! | `results` | the failed checks with their evidence, and what was not checked |
+//!
+//! Out of scope: sending requests and injecting faults, which `squall-workload` and `squall-runner` do.
+
+mod diff;
+mod effect;
+mod results;
+mod rules;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+mod updates;
+
+pub use results::{EffectResults, check, describe};
+pub use rules::{TrialResult, WriteModel};
+pub use snapshot::{Snapshot, reply_shape};
+pub use updates::find_updates;

@@ -1,0 +1,106 @@
+//! A client's `effects` key, and the division of its flow into writes and reads.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_yaml::InvalidValue;
+
+use super::{FlowRequest, FlowStep, ScenarioClient};
+use crate::file::template;
+use crate::units::Time;
+
+/// How the effects of a flow's writes are checked.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "Effects")]
+pub struct EffectSettings {
+    /// How long an effect may take to appear in reads. A write with status 202 has at least 70m.
+    /// Default: 60s.
+    pub lag: Time,
+}
+
+impl Default for EffectSettings {
+    fn default() -> Self {
+        Self { lag: Time(Duration::from_secs(60)) }
+    }
+}
+
+/// What a write does to its item, as far as its name shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteKind {
+    /// It sets the fields that it sends.
+    Update,
+    Delete,
+    /// A creation, or an action such as a payment.
+    Other,
+}
+
+impl WriteKind {
+    /// Classifies a name such as `POST /items/${item}/edit` or `mutation removeItem`.
+    pub fn of(name: &str) -> Self {
+        let name = name.trim_end_matches('/').to_lowercase();
+        let segments = Vec::from_iter(name.split(['/', ' ', '-', '_', '.']));
+        // The name of a GraphQL operation starts with its verb.
+        let last = name.rsplit(' ').next().unwrap_or_default();
+        let has = |words: &[&str]| {
+            words
+                .iter()
+                .any(|it| segments.contains(it) || (!name.contains('/') && last.starts_with(it)))
+        };
+        if has(&["delete", "remove", "destroy"]) {
+            Self::Delete
+        } else if has(&["update", "edit", "patch", "put"]) || name.ends_with('}') {
+            Self::Update
+        } else {
+            Self::Other
+        }
+    }
+}
+
+impl FlowStep {
+    pub fn request(&self) -> Option<&FlowRequest> {
+        match self {
+            Self::Request(request) => Some(request),
+            Self::Think(_) => None,
+        }
+    }
+
+    /// Returns the request of a read that shows effects. One that captures a value only prepares a write.
+    pub fn observation(&self) -> Option<&FlowRequest> {
+        self.request().filter(|it| it.is_read() && it.capture.is_empty())
+    }
+}
+
+impl ScenarioClient {
+    /// Returns the position in `flow` and the unique name of each write whose effect is checked.
+    pub fn checked_writes(&self) -> Vec<(usize, String)> {
+        let mut names = Vec::new();
+        let mut all = Vec::new();
+        for (position, step) in self.flow.iter().enumerate().filter(|_| self.effects.is_some()) {
+            let Some(write) = step.request().filter(|it| !it.is_read()) else { continue };
+            let name = read_or_write_name(write);
+            let number = 1 + names.iter().filter(|it| **it == name).count();
+            all.push((
+                position,
+                if number == 1 { name.clone() } else { format!("{name} ({number})") },
+            ));
+            names.push(name);
+        }
+        all
+    }
+}
+
+/// Returns the name of a request without the names of its variables: `PUT /products/{id}`.
+pub fn read_or_write_name(request: &FlowRequest) -> String {
+    template::fill(&request.name(), |_| Some("{id}"))
+}
+
+pub(super) fn check_flow(flow: &[FlowStep]) -> Result<(), InvalidValue> {
+    let has_write = flow.iter().filter_map(FlowStep::request).any(|it| !it.is_read());
+    if has_write && flow.iter().any(|step| step.observation().is_some()) {
+        return Ok(());
+    }
+    let message = "`effects` needs a `flow` with a write, and with a read that has no `capture`";
+    Err(InvalidValue::new(message, "write for example `flow: [post: /orders, get: /orders]`"))
+}
