@@ -71,7 +71,8 @@ pub(super) const CHECKS: &[Check] = &[
         summary: "The README's test command, with every program that a test uses",
         tier: Tier::Push,
         needs: &[TEST_PROGRAMS],
-        timeout: Duration::from_mins(40),
+        // It only ends a run that hangs. The speed of hosted machines varies by more than a factor of two.
+        timeout: Duration::from_mins(60),
         // Some tests read the metadata of all dependencies, including those of other platforms.
         command: "cargo fetch --locked; tools/test-concurrently",
     },

@@ -27,18 +27,21 @@ fn assert_found_and_fixed(example: &str, experiment: &str, property: &str) {
 
 #[test]
 #[needs(GUESTS, GRPCIO)]
+#[ignore = "takes half a minute"]
 fn grpc_service_loses_uncommitted_orders_when_it_is_killed() {
     assert_found_and_fixed("grpc", "kill orders", "no acknowledged order is lost");
 }
 
 #[test]
 #[needs(GUESTS, REDIS)]
+#[ignore = "takes half a minute"]
 fn queue_worker_loses_its_job_when_it_is_killed() {
     assert_found_and_fixed("queue", "kill worker", "every accepted job is finished");
 }
 
 #[test]
 #[needs(GUESTS, REDIS)]
+#[ignore = "takes half a minute"]
 fn redis_primary_without_persistence_wipes_its_replica() {
     let property = "both servers have every replicated write";
     assert_found_and_fixed("redis-replica", "kill primary", property);

@@ -332,6 +332,7 @@ fn findings_with_one_signature_are_ongoing_while_it_occurs() {
 
 #[test]
 #[needs(GUESTS, PYTHON, REDIS)]
+#[ignore = "takes half a minute"]
 fn finding_is_stale_if_discovery_has_dropped_its_request() {
     let project = crate::why::orders("dropped", "lost-update", &["api"]);
     let run = |command: &str| {

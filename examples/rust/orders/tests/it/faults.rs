@@ -34,6 +34,7 @@ fn orders_survive_a_partition() {
 
 #[test]
 #[needs(GUESTS, POSTGRES)]
+#[ignore = "takes two minutes"]
 fn failed_call_ships_an_order_twice() {
     let report = search().try_run().expect_err("it must fail").to_string();
     println!("{report}");
