@@ -85,8 +85,7 @@ curl -X DELETE localhost:8000/users/1
     assert_contains(&read(&project, "report.html"), &["<h2>Writes</h2>", "isolated"]);
 
     let file = "squall/findings/check-POST-orders.yaml";
-    let finding = read(&project, file).replacen("finding:\n", "finding:\n  accepted: rare\n", 1);
-    write(&project, file, &finding);
+    write(&project, file, &(read(&project, file) + "accepted: rare\n"));
     assert_contains(&run_unwrapped(&project, command, 0), &["known", "POST /orders is isolated"]);
 }
 
@@ -95,8 +94,10 @@ fn splitdim_needs_only_examples() {
     let examples = r#"curl localhost:8080/api/transfer --json '{"sender": "a", "receiver": "b", "amount": 5}'
 curl localhost:8080/api/accounts
 "#;
+    let compose = include_str!("../../../../scenarios/splitdim/docker-compose.yml")
+        .replace("context: ../..", "context: .");
     let files = [
-        ("compose.yaml", include_str!("../../../../scenarios/splitdim/docker-compose.yml")),
+        ("compose.yaml", &*compose),
         ("nginx/two.conf", include_str!("../../../../scenarios/splitdim/nginx/two.conf")),
         ("example.curl", examples),
     ];
