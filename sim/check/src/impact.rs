@@ -5,9 +5,11 @@
 //! | `requests` | the effect on each kind of request |
 //! | `independence` | whether a kind of request calls the targets |
 //! | `calls` | calls that wait for minutes, and retries without a pause |
+//! | `hosts` | which hosts a failed request reached |
 //! | `recovery` | how long requests failed after the faults |
 
 mod calls;
+mod hosts;
 mod independence;
 mod recovery;
 mod requests;
@@ -20,6 +22,8 @@ use std::ops::Range;
 use squall_record::{Experiment, FaultInterval, Name, Pods, RequestRecord, RunRecord};
 
 use crate::verdict::{self, Rules};
+
+pub use hosts::add_hosts;
 
 /// The time of an event that has not occurred.
 pub const NEVER: u64 = u64::MAX;

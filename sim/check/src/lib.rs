@@ -59,6 +59,7 @@ pub use history::MISSING_METRIC;
 pub use history::bank::BankInvariant;
 pub use history::counter::CounterInvariant;
 pub use history::finishes::FinishesInvariant;
+pub use history::keeps_fields::KeepsFieldsInvariant;
 pub use history::linearizable::LinearizableInvariant;
 pub use history::list_append::ListAppendInvariant;
 pub use history::lock::LockInvariant;
@@ -115,6 +116,7 @@ fn register(registry: &mut InvariantRegistry) {
     registry.add::<ListAppendInvariant>();
     registry.add::<SetInvariant>();
     registry.add::<FinishesInvariant>();
+    registry.add::<KeepsFieldsInvariant>();
     registry.add::<QueueInvariant>();
     registry.add::<LinearizableInvariant>();
     registry.add::<LockInvariant>();

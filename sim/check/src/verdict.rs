@@ -11,6 +11,7 @@
 //! | `run` | the facts of a record that several checks share |
 //! | `crashes`, `exits` | `no-crash`, `no-oom-kill` and `no-unexpected-exit` |
 //! | `recovery`, `disturbance` | `services-recover`, and when a run may end |
+//! | `deployment` | `requests-keep-working`, and whether a deployment is slow |
 //! | `baseline`, `frequency` | how much of a disturbance the baseline exempts |
 //! | `verified` | what a run that passes has verified |
 //! | `truncation` | lost writes that a limit on the length of a read may explain |
@@ -21,6 +22,7 @@
 mod baseline;
 mod control;
 mod crashes;
+mod deployment;
 mod disturbance;
 mod exits;
 mod frequency;
@@ -34,7 +36,9 @@ mod truncation;
 mod unsupported;
 mod verified;
 
-use squall_record::{Invariant, Property, PropertyKind, RunRecord, Summary, Verdict, Verified};
+use squall_record::{
+    Invariant, Property, PropertyKind, RunRecord, Summary, UncheckedRequest, Verdict, Verified,
+};
 
 pub use control::{Control, ControlResult, Controls};
 pub(crate) use exits::since as exits_since;
@@ -53,6 +57,10 @@ pub struct Decision {
     pub checks: Vec<Invariant>,
     /// The failed invariants that have no answer instead, as indices into [`Summary::invariants`].
     pub truncated: Vec<usize>,
+    /// The declared checks without an answer that are listed as not checked instead, as such indices.
+    pub unchecked: Vec<usize>,
+    /// Describes a deployment that takes the system down for much longer than a redeploy.
+    pub slow: Option<String>,
     /// See [`Summary::exits`].
     pub exits: Vec<String>,
     /// See [`Summary::unsupported`].
@@ -67,7 +75,7 @@ enum CheckResult {
     /// It is turned off, or does not apply to the run.
     Skipped,
     Passed,
-    /// One result for each distinct violation. Their names are set later.
+    /// One result for each distinct violation. Without a name, it gets that of the check.
     Failed(Vec<Invariant>),
     NoAnswer(String),
     /// The result depends on a control that has not run.
@@ -93,7 +101,13 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
                 decision.checks.extend(rules.lists_passes.then(|| passed(row)));
             }
             CheckResult::Failed(all) => {
-                let named = all.into_iter().map(|it| Invariant { name: row.name.to_owned(), ..it });
+                let named = all.into_iter().map(|it| {
+                    if it.name.is_empty() {
+                        Invariant { name: row.name.to_owned(), ..it }
+                    } else {
+                        it
+                    }
+                });
                 decision.checks.extend(named.filter(|it| !summary.is_accepted(it)));
             }
             CheckResult::NoAnswer(why) => decision.checks.push(row.check.no_answer(why)),
@@ -103,7 +117,11 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
 
     let expectations = summary.phases.iter().flat_map(|phase| &phase.expectations);
     decision.truncated = truncation::find(&run)?;
-    let recorded = summary.invariants.iter().enumerate().filter(|(_, it)| !is_decided_here(it));
+    decision.unchecked = deployment::unanswerable_checks(summary);
+    decision.slow = deployment::describe_slow(&run);
+    let recorded = summary.invariants.iter().enumerate();
+    let recorded =
+        recorded.filter(|(index, it)| !is_decided_here(it) && !decision.unchecked.contains(index));
     let recorded =
         recorded.map(|(index, it)| it.passed.filter(|_| !decision.truncated.contains(&index)));
     let checks = recorded.chain(decision.checks.iter().map(|it| it.passed));
@@ -118,7 +136,7 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
             Verdict::Inconclusive
         }
         _ if has_failed => Verdict::Failed,
-        Some(Control::Baseline) => return Err(Control::Baseline),
+        Some(control @ (Control::Baseline | Control::Redeploy)) => return Err(control),
         _ if is_undecided => Verdict::Inconclusive,
         Some(control) => return Err(control),
         None => Verdict::Passed,
@@ -132,6 +150,15 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
 /// Returns true if a built-in check of a run in progress has failed, whatever follows.
 pub fn has_failed(rules: &Rules, so_far: &RunRecord) -> bool {
     decide(rules, so_far, &Controls::default()).is_ok_and(|it| it.verdict == Verdict::Failed)
+}
+
+/// Returns true if only [`Control::Redeploy`] can decide whether a run in progress has failed.
+pub fn needs_redeploy(rules: &Rules, so_far: &RunRecord) -> bool {
+    let controls = Controls::default();
+    matches!(
+        deployment::requests_keep_working(&Run::new(rules, so_far, &controls)),
+        CheckResult::Needs(_)
+    )
 }
 
 /// Adds the verdict to a record. Calls `run_control` at most once for each control.
@@ -151,15 +178,31 @@ pub fn apply<E>(
             Err(Control::Baseline) => controls.baseline = Some(run_control(Control::Baseline)?),
             Err(it @ Control::Negative { .. }) => controls.negative = Some(run_control(it)?),
             Err(it @ Control::Writes { .. }) => controls.writes = Some(run_control(it)?),
+            Err(it @ Control::Redeploy) => controls.redeploy = Some(run_control(it)?),
         }
     };
-    let Summary { invariants, exits, unsupported, notes, scope, .. } = &mut record.summary;
+    let Summary { invariants, exits, unsupported, notes, scope, experiments, .. } =
+        &mut record.summary;
     scope.verified = decision.verified;
     *exits = decision.exits;
     decision
         .truncated
         .iter()
         .for_each(|index| truncation::mark_inconclusive(&mut invariants[*index]));
+    for index in decision.unchecked.into_iter().rev() {
+        let check = invariants.remove(index);
+        let reason = format!("it has no answer after an accepted failure: {}", check.detail);
+        scope.unchecked.push(UncheckedRequest::new(format!("`{}`", check.name), reason));
+    }
+    if let Some(text) = decision.slow {
+        match experiments.last_mut() {
+            Some(last) => {
+                let parts = Vec::from_iter([text].into_iter().chain(last.description.take()));
+                (last.recovers_slowly, last.description) = (true, Some(parts.join("; ")));
+            }
+            None => notes.push(text),
+        }
+    }
     invariants.retain(|it| !is_decided_here(it));
     invariants.extend(decision.checks);
     unsupported.extend(decision.unsupported);

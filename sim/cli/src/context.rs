@@ -84,7 +84,16 @@ impl Context {
         selection: &Selection,
         target: Target,
     ) -> Result<Testbed, OpenError> {
-        Testbed::open(Project::read(Request { target, ..self.request(file, selection)? })?)
+        Testbed::open(self.read_for(file, selection, target)?)
+    }
+
+    pub(crate) fn read_for(
+        &self,
+        file: &Path,
+        selection: &Selection,
+        target: Target,
+    ) -> Result<Project, Diagnostics> {
+        Project::read(Request { target, ..self.request(file, selection)? })
     }
 
     /// Opens the testbed of a simulated run, and plans the run. Prints any error.
@@ -116,7 +125,9 @@ impl Context {
             _ if self.is_past_deadline() => stopped(Stop::Time),
             OpenError::Invalid(errors) => reject_project(file, &self.programs)(errors),
             OpenError::Simulator(error) => simulator_error(error),
-            OpenError::NoWorkingRequest(_) => inconclusive(format_args!("inconclusive: {error}")),
+            OpenError::NoWorkingRequest(_) | OpenError::Unchanged(_) => {
+                inconclusive(format_args!("inconclusive: {error}"))
+            }
         }
     }
 }

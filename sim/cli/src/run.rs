@@ -7,14 +7,15 @@ mod partial_log;
 mod single;
 pub(crate) mod status;
 
-use std::io;
+use std::io::{self, Write};
 use std::time::Instant;
 
+use squall_record::untrusted::printable;
 use squall_record::{PlatformKind, Replay, RunRecord, Selection, Verdict};
 use squall_report::json;
 use squall_report::text::Verbosity;
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_testbed::{NoWorkingRequest, OpenError, RequestHint, Target, Testbed};
+use squall_testbed::{NoWorkingRequest, OpenError, RequestHint, Target, Testbed, UnchangedRelease};
 use squall_view::output::OutputFormat;
 
 use crate::args::RunArgs;
@@ -51,7 +52,15 @@ pub(crate) fn run(args: &mut RunArgs, context: &Context) -> CommandResult {
         }
         PlatformKind::Docker | PlatformKind::Kubernetes => Target::Real,
     };
-    let testbed = match context.open(file, &args.run.selection, target) {
+    let open = || {
+        let project = context.read_for(file, &args.run.selection, target)?;
+        match project.unchanged_release()? {
+            Some(unchanged) => Err(OpenError::Unchanged(unchanged)),
+            None => Testbed::open(project),
+        }
+    };
+    let testbed = match open() {
+        Err(OpenError::Unchanged(unchanged)) => return report_unchanged(args, &unchanged),
         Err(OpenError::NoWorkingRequest(run)) => return report_discovery_run(args, context, *run),
         testbed => testbed.map_err(context.reject(file))?,
     };
@@ -192,6 +201,23 @@ fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
 fn init_command(replay: &Replay) -> String {
     let selection = Selection { explore: false, branch: None, ..replay.selection.for_sweep() };
     Replay { selection, seed: None, ..replay.clone() }.command("init") + " --expand"
+}
+
+fn report_unchanged(args: &RunArgs, unchanged: &UnchangedRelease) -> CommandResult {
+    let mut record = unchanged.record();
+    record.origin.build = Some(origin::build_info());
+    let printed = match args.format {
+        Format::Json => json::write(&mut io::stdout().lock(), &record),
+        Format::Text => writeln!(
+            io::stdout(),
+            "{}: {}",
+            record.verdict().as_str(),
+            printable(&unchanged.to_string())
+        ),
+    };
+    write_files(args, &record, &[])?;
+    check_stdout(printed)?;
+    Ok(if unchanged.is_certain { CommandExit::Passed } else { CommandExit::Inconclusive })
 }
 
 /// Reports and checks a discovery run in which no request worked, in place of the scenario's run.

@@ -64,6 +64,7 @@ fn load(
     }
     let mut request = FlowRequest::new(Method::GET, HttpUrl::parse(&selected.url)?.into());
     request.expect.status.extend(selected.is_redirect.then_some(StatusRange(200, 399)));
+    request.assets = selected.has_assets && plan.scenario.system.version.is_some();
     let pace = RequestPace::Open { period: PERIOD };
     let mut client = ScenarioClient::new(name.into(), request, pace);
     // The stub reports its own id and its database in each response.

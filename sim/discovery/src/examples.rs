@@ -8,7 +8,7 @@ use squall_scenario::ScenarioPlan;
 
 use crate::entry::{self, EntryPoint, is_valid_path};
 use crate::probe::{ProbeResults, Prober};
-use crate::transport::EntryRouter;
+use crate::transport::{EntryRouter, IS_NEW};
 
 /// Maximum number of paths that are requested to choose among entry points.
 const PATHS_MAX: usize = 8;
@@ -156,7 +156,14 @@ impl Prober<'_> {
             workload.notes.insert(0, note);
         }
 
-        let is_verified = !main.is_write() || workload.checks_writes();
+        if self.plan.scenario.system.version.is_some() {
+            let failures = self.failures.lock();
+            let new = workload.unchecked.iter_mut().filter(|it| failures.is_unknown(&it.request));
+            new.for_each(|it| IS_NEW.clone_into(&mut it.reason));
+        }
+        let are_new = !workload.unchecked.is_empty()
+            && workload.unchecked.iter().all(|it| it.reason == IS_NEW);
+        let is_verified = !main.is_write() || workload.checks_writes() || are_new;
         let reasons = Vec::from_iter(workload.unchecked.iter().map(ToString::to_string)).join("; ");
         let failure = format!("no write example could be verified: {reasons}");
 

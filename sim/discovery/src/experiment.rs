@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use squall_scenario::ScenarioPlan;
+use squall_scenario::file::client::FlowStep;
 use squall_scenario::file::load::last_paces;
 use squall_scenario::file::{
     ExpectedQuantity, Fault, LoadChange, Located, PhaseExpectation, PhaseLength, RequestPace,
@@ -143,11 +144,15 @@ impl ExperimentPlanner<'_> {
     /// Adds an earlier burst of writes to an experiment of [`Self::interrupting`], so that the
     /// consumers of a queue have unfinished messages at the fault.
     pub(crate) fn with_backlog(&self, mut phase: ScenarioPhase) -> ScenarioPhase {
-        let start = self.fault_start() - BACKLOG_LEAD;
-        phase.steps.extend(self.set_writers(start, |it| it.with(pause(BACKLOG_PAUSE))));
-        phase.steps.extend(self.set_writers(start + BACKLOG_BURST, |it| it.restored()));
+        phase.steps.extend(self.backlog(self.fault_start() - BACKLOG_LEAD + BACKLOG_BURST));
         phase.steps.sort_by_key(|it| it.at);
         phase
+    }
+
+    /// Returns the steps of a burst of writes that fills the queues, and ends at `end`.
+    pub(crate) fn backlog(&self, end: Duration) -> impl Iterator<Item = ScenarioStep> + use<> {
+        let start = self.set_writers(end - BACKLOG_BURST, |it| it.with(pause(BACKLOG_PAUSE)));
+        start.into_iter().chain(self.set_writers(end, |it| it.restored()))
     }
 
     fn fault_start(&self) -> Duration {
@@ -164,7 +169,7 @@ impl ExperimentPlanner<'_> {
         let may_add_writes = self.is_simulated || self.plan.permissions.allows_writes;
         let is_writer = |client: &ScenarioClient| {
             let is_own = self.plan.scenario.clients.iter().any(|it| it.name.value == *client.name);
-            let writes = client.requests().any(|request| !request.is_read());
+            let writes = client.flow.iter().filter_map(FlowStep::request).any(|it| !it.is_read());
             self.found.workload.writers.contains(&client.name)
                 || (is_own && writes && may_add_writes)
         };

@@ -7,22 +7,15 @@ use squall_host::Diagnostics;
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
 
-use crate::{Discovery, TrialResults, Upgrade, own_load};
+use crate::{Discovery, Upgrade, own_load};
 
 /// The results of the runs that precede the scenario.
 #[derive(Default)]
 pub struct Probes {
     /// Set if the scenario gets the default experiments.
     pub discovery: Option<Discovery>,
-    /// Set if an upgrade is tested.
-    pub upgrade: Option<UpgradeProbes>,
-}
-
-/// The plan of [`Upgrade::preparation`], and the results of its trials.
-pub struct UpgradeProbes {
-    pub plan: ScenarioPlan,
-    pub old: TrialResults,
-    pub new: TrialResults,
+    /// The plan of [`Upgrade::preparation`], if an upgrade is tested.
+    pub upgrade: Option<ScenarioPlan>,
 }
 
 /// The kind of run that a scenario is for.
@@ -60,12 +53,13 @@ pub fn generate(
 
     let nothing = Discovery::default();
     let found = probes.discovery.as_ref().unwrap_or(&nothing);
-    let upgrade = probes.upgrade.as_ref().map(|it| {
-        let upgrade = Upgrade { plan: &it.plan, found, is_simulated: goal.is_simulated };
-        (upgrade, &it.old, it.new.except(&plan.scenario.clients))
+    let upgrade = probes.upgrade.as_ref().map(|plan| Upgrade {
+        plan,
+        found,
+        is_simulated: goal.is_simulated,
     });
-    if let Some((upgrade, old, new)) = upgrade.as_ref().filter(|_| !goal.explores) {
-        scenario = upgrade.scenario(old, new);
+    if let Some(upgrade) = upgrade.as_ref().filter(|_| !goal.explores) {
+        scenario = upgrade.scenario();
     }
     own_load::repeat_command(&mut scenario, plan, &found.command);
 
@@ -74,8 +68,8 @@ pub fn generate(
         scenario.roles.clone_from(&plan.scenario.roles);
         scenario.system.discard_unsynced = plan.scenario.system.discard_unsynced;
     }
-    if let Some((upgrade, _, new)) = upgrade.as_ref().filter(|_| goal.explores) {
-        upgrade.add_to_exploration(&mut scenario, new);
+    if let Some(upgrade) = upgrade.as_ref().filter(|_| goal.explores) {
+        upgrade.add_to_exploration(&mut scenario);
     }
 
     let omits_node_faults = !goal.is_simulated && scenario.exclude_implicit_node_faults();

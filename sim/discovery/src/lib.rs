@@ -29,6 +29,7 @@
 //! | `groups` | the experiments that can run together |
 //! | `operations` | rollouts, pod deletions and drains on Kubernetes |
 //! | `upgrades` | upgrades and rollbacks, which replace all other experiments |
+//! | `upgrade_load` | the requests during those, and their rates |
 //! | `outages` | dependencies that are down or hang for a long time |
 //! | `datastores` | the faults of services that store writes |
 //! | `write_calls` | finds the calls that a write causes, and chooses their faults |
@@ -60,6 +61,7 @@ mod startup_race;
 mod targets;
 mod transport;
 mod unsent;
+mod upgrade_load;
 mod upgrades;
 mod write_calls;
 
@@ -71,11 +73,11 @@ use squall_learn::DerivedWorkload;
 use squall_scenario::{ScenarioPlan, Secrets};
 
 pub use examples::{ExampleDocument, Examples};
-pub use generate::{GeneratedScenario, Goal, Probes, UpgradeProbes, generate};
+pub use generate::{GeneratedScenario, Goal, Probes, generate};
 pub use observe::observe;
 pub use run::{DiscoveryOutcome, discover};
 pub use startup_race::StartupRace;
-pub use upgrades::{TrialResults, Upgrade};
+pub use upgrades::Upgrade;
 
 /// What a discovery run found. Contains no secrets.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -135,6 +137,12 @@ struct SelectedRequest {
     /// The `Host` header, if it differs from the URL's.
     host: Option<String>,
     is_redirect: bool,
+    /// Whether the user has given it.
+    #[serde(default)]
+    is_example: bool,
+    /// Whether it returns a page with scripts or stylesheets.
+    #[serde(default)]
+    has_assets: bool,
     /// The services that the request reached. Empty if it was not verified.
     services: Vec<String>,
 }
@@ -144,6 +152,9 @@ impl Discovery {
     pub fn mask(&mut self, secrets: &Secrets) {
         secrets.mask(&mut self.evidence);
         secrets.mask(&mut self.workload.unchecked);
+        for kept in &mut self.workload.kept_fields {
+            kept.fields.retain(|_, value| secrets.masked(value) == *value);
+        }
     }
 
     /// Returns a result that requests the first entry point, for a system without a successful
@@ -153,6 +164,8 @@ impl Discovery {
             url: format!("{}{}", entry.origin, entry.paths[0]),
             host: entry.host,
             is_redirect: false,
+            is_example: false,
+            has_assets: false,
             services: Vec::new(),
         });
         Self { requests: requests.collect(), ..Self::default() }

@@ -17,7 +17,7 @@ use crate::software;
 pub(crate) const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// The shortest time between requests while pods are replaced. A deleted pod receives connections for about 100 ms.
-const PERIOD_MIN: Duration = Duration::from_millis(25);
+pub(crate) const PERIOD_MIN: Duration = Duration::from_millis(25);
 
 /// The longest time at that rate, which limits the cost of an operation that does not end.
 const HIGH_LOAD_MAX: Duration = Duration::from_secs(120);
@@ -125,7 +125,7 @@ impl ExperimentPlanner<'_> {
     }
 
     /// Adds the expectation for those of `workloads` that are replicated, and sends more requests to them.
-    pub(crate) fn expect_zero_downtime(
+    fn expect_zero_downtime(
         &self,
         mut phase: ScenarioPhase,
         workloads: &[&WorkloadPlan],
@@ -162,7 +162,7 @@ impl ExperimentPlanner<'_> {
 
     /// Returns true if one of its pods can replace another. The members of a datastore or a cluster can have
     /// different roles, and a failover may fail requests.
-    pub(crate) fn is_replicated(&self, workload: &WorkloadPlan) -> bool {
+    fn is_replicated(&self, workload: &WorkloadPlan) -> bool {
         let name = &workload.name;
         let stores_data = matches!(workload.kind, WorkloadKind::StatefulSet(_))
             && (software::datastores(self.plan).contains(name)

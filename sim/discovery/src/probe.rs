@@ -13,7 +13,7 @@ use squall_record::{Failure, HttpResult, Name, UncheckedRequest};
 use squall_runner::evidence::FailedRequest;
 use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
-use squall_workload::client::redirect_location;
+use squall_workload::client::{find_assets, redirect_location};
 use tokio::time::{Instant, sleep};
 
 use crate::Examples;
@@ -71,6 +71,8 @@ pub(crate) struct ProbedPath {
     pub(crate) traces: Vec<Vec<Name>>,
     pub(crate) latency: Duration,
     pub(crate) is_rate_limited: bool,
+    /// Whether it returns a page with scripts or stylesheets.
+    pub(crate) has_assets: bool,
 }
 
 /// The client's results so far.
@@ -109,6 +111,7 @@ impl ProbedPath {
             traces: Vec::new(),
             latency: Duration::ZERO,
             is_rate_limited: false,
+            has_assets: false,
         }
     }
 
@@ -256,6 +259,8 @@ impl Prober<'_> {
         let mut headers = response.headers().keys();
         probed.is_rate_limited |= headers.any(|name| name.as_str().contains("ratelimit"));
         let mut url = HttpUrl::parse(&format!("{}{}", entry.origin, probed.path)).ok()?;
+        probed.has_assets =
+            response.status().is_success() && !find_assets(&url, &response).is_empty();
         let host = entry.host.as_ref().map(|it| it.trim_end_matches(&format!(":{}", url.port)));
         url.host = host.map_or(url.host, str::to_owned);
         let target = redirect_location(&url, &response)?;

@@ -6,12 +6,12 @@ use std::time::Duration;
 use squall_fault::disk::UnsyncedDiscard;
 use squall_host::Diagnostics;
 use squall_record::UncheckedRequest;
-use squall_scenario::file::{ExitRule, ScenarioClient, ScenarioPhase, template};
+use squall_scenario::file::{ExitRule, ScenarioClient, ScenarioPhase};
 use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::experiment::{ExperimentPlanner, SECOND, round_up};
 use crate::replicas::Replicas;
-use crate::{Discovery, Goal, clients, description, own_load};
+use crate::{Discovery, Goal, clients, description, own_load, upgrade_load};
 
 /// The time in addition to a measured startup, in the simulation and on a real platform.
 const MARGIN: Duration = Duration::from_secs(2);
@@ -38,22 +38,9 @@ impl Discovery {
         // Generated faults and the steps of a deployment can be short.
         let has_high_rate = explores || written.system.version.is_some();
         let (mut clients, mut invariants) = clients::all(plan, found, has_high_rate)?;
-        let mut unchecked_requests = found.workload.unchecked.clone();
         if written.system.version.is_some() {
-            let flows = Vec::from_iter(clients.extract_if(.., |it| it.effects.is_some()));
-            let is_collected = |name: &String| {
-                found
-                    .workload
-                    .collections
-                    .iter()
-                    .any(|(write, _)| template::fill(write, |_| Some("{id}")) == *name)
-            };
-            let writes = flows
-                .iter()
-                .flat_map(ScenarioClient::checked_writes)
-                .filter(|(_, name)| !is_collected(name));
-            let reason = "an upgrade is tested only with writes that create items";
-            unchecked_requests.extend(writes.map(|(_, name)| UncheckedRequest::new(name, reason)));
+            let flows = clients.iter().filter(|it| it.effects.is_some());
+            clients.extend(Vec::from_iter(flows.flat_map(upgrade_load::example_clients)));
         }
         let is_taken = |own: &&ScenarioClient| clients.iter().any(|it| it.name.value == *own.name);
         if let Some(ScenarioClient { name, .. }) = written.clients.iter().find(is_taken) {
@@ -90,7 +77,7 @@ impl Discovery {
             clients,
             phases,
             invariants,
-            unchecked_requests,
+            unchecked_requests: found.workload.unchecked.clone(),
             roles: written.roles.iter().cloned().chain(roles).collect(),
             ..written.clone()
         };

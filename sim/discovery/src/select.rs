@@ -45,13 +45,21 @@ pub(crate) fn select(
         let samples = probed.traces.iter().map(|trace| distinct(trace.iter().filter_map(service)));
         RequestCandidate { probed, samples: samples.collect() }
     });
-    let selected = cover(candidates.collect(), entries);
+    let is_example = |path: &ProbedPath| entries[path.entry].examples.contains(&path.path);
+    // The page of one release may get the script of another.
+    let page =
+        results.paths.iter().find(|it| it.has_assets && plan.scenario.system.version.is_some());
+    let is_required =
+        |path: &ProbedPath| is_example(path) || page.is_some_and(|it| std::ptr::eq(it, path));
+    let selected = cover(candidates.collect(), entries, is_required);
     let is_selected = |path: &ProbedPath| selected.iter().any(|it| std::ptr::eq(it.probed, path));
     let entry_points = describe_entries(entries, &results.paths, &service, &is_selected);
     let requests = selected.iter().map(|RequestCandidate { probed, samples }| SelectedRequest {
         url: format!("{}{}", entries[probed.entry].origin, probed.path),
         host: entries[probed.entry].host.clone(),
         is_redirect: is_redirect(probed),
+        is_example: is_example(probed),
+        has_assets: probed.has_assets,
         services: by_depth(samples),
     });
     let calls = traffic.calls().into_iter();
@@ -140,16 +148,15 @@ fn describe_entries(
     described.collect()
 }
 
-/// Repeatedly selects the request that reaches the most services that are not reached yet. The user's examples follow.
+/// Repeatedly selects the request that reaches the most services that are not reached yet. The required ones follow.
 fn cover<'a>(
     mut candidates: Vec<RequestCandidate<'a>>,
     entries: &[EntryPoint],
+    is_required: impl Fn(&ProbedPath) -> bool,
 ) -> Vec<RequestCandidate<'a>> {
     if !candidates.iter().all(|one| is_unsuitable(one.probed)) {
         candidates.retain(|one| !is_unsuitable(one.probed));
     }
-    let is_example =
-        |one: &RequestCandidate<'_>| entries[one.probed.entry].examples.contains(&one.probed.path);
     let mut selected = Vec::new();
     let mut covered = BTreeSet::new();
     loop {
@@ -165,7 +172,10 @@ fn cover<'a>(
         });
         let best =
             best.filter(|(_, one)| selected.is_empty() || gain(one) > 0).map(|(index, _)| index);
-        let Some(index) = best.or_else(|| candidates.iter().position(is_example)) else { break };
+        let Some(index) = best.or_else(|| candidates.iter().position(|it| is_required(it.probed)))
+        else {
+            break;
+        };
         let best = candidates.remove(index);
         covered.extend(best.samples.concat());
         // Users do not call the Services behind the first one.

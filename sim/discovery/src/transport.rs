@@ -62,6 +62,14 @@ impl FailureLog {
         Some(first.clone())
     }
 
+    /// Returns true if a request never succeeded, and all its results suggest that the version lacks it.
+    pub(crate) fn is_unknown(&self, name: &str) -> bool {
+        let mut own = self.failed.iter().filter(|(it, _)| it.name == name).peekable();
+        !self.succeeded.contains(name)
+            && own.peek().is_some()
+            && own.all(|(it, _)| may_be_new(it.result))
+    }
+
     /// Returns true if the failure is new, and was added.
     fn add(&mut self, new: FailedRequest, is_write: bool) -> bool {
         let is_new = self.failed.len() < FAILURES_MAX
@@ -69,6 +77,14 @@ impl FailureLog {
         self.failed.extend(is_new.then_some((new, is_write)));
         is_new
     }
+}
+
+/// The reason for which an upgrade is tested without an example.
+pub(crate) const IS_NEW: &str = "it is new or wrong: the old version rejects it";
+
+/// Returns true for a rejection that is not due to credentials or a rate limit.
+pub(crate) fn may_be_new(result: HttpResult) -> bool {
+    matches!(result, HttpResult::Status(status @ 400..500) if ![401, 403, 429].contains(&status))
 }
 
 impl EntryTransport<'_> {

@@ -8,6 +8,7 @@ use crate::entry::{EntryPoint, is_valid_path};
 use crate::examples::candidates;
 use crate::probe::ProbedPath;
 use crate::select::is_unsuitable;
+use crate::transport::{IS_NEW, may_be_new};
 use crate::{Discovery, Examples};
 
 /// The headers without which a request is the same for most servers.
@@ -51,6 +52,13 @@ pub(crate) fn add_reads(
             _ if is_load => "it is sent without its headers".to_owned(),
             _ if request.response.is_some() => {
                 "a recorded read is sent only to check a write".to_owned()
+            }
+            Some(ProbedPath { result: Some(result), .. })
+                if plan.scenario.system.version.is_some()
+                    && may_be_new(*result)
+                    && !has_headers =>
+            {
+                IS_NEW.to_owned()
             }
             Some(path @ ProbedPath { result: Some(result), .. }) if !path.works() => {
                 let status = if let HttpResult::Status(_) = result { "status " } else { "" };

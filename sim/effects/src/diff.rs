@@ -67,7 +67,7 @@ fn retain_own(changes: &mut Vec<ReadChange>, own: &[ReadChange]) {
     changes.retain(|it| {
         is_own(it)
             && !(is_shared && it.item.is_empty())
-            && !(may_be_full && it.kind == ChangeKind::Removed)
+            && !(may_be_full && it.kind == ChangeKind::Removed && it.place.path.ends_with("[]"))
     });
 }
 

@@ -11,12 +11,14 @@
 //! | `effect` | the changes that all samples have, and how a trial differs from them |
 //! | `rules` | the rules for one trial, and when a violation is confirmed |
 //! | `updates` | the fields to which the rule `visible` applies |
+//! | `release` | the changes that a deployment may make to kept items |
 //! | `results` | the failed checks with their evidence, and what was not checked |
 //!
 //! Out of scope: sending requests and injecting faults, which `squall-workload` and `squall-runner` do.
 
 mod diff;
 mod effect;
+mod release;
 mod results;
 mod rules;
 mod snapshot;
@@ -24,7 +26,8 @@ mod snapshot;
 mod tests;
 mod updates;
 
-pub use results::{EffectResults, check, describe};
+pub use release::split_by_sent;
+pub use results::{EffectResults, check, describe, describe_differences};
 pub use rules::{TrialResult, WriteModel};
 pub use snapshot::{Snapshot, reply_shape};
 pub use updates::find_updates;

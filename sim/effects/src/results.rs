@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_record::trial::{ChangeKind, KeptItems, ReadChange, Trial, WriteTrials};
+use squall_record::untrusted::list_names;
 use squall_record::{EffectLog, HttpResult, Invariant, Outcome, UncheckedRequest, WriteRule};
 
 use crate::effect::{Comparison, ExpectedChange};
@@ -11,6 +12,8 @@ use crate::{TrialResult, WriteModel};
 
 /// Maximum number of changes in the evidence of a failure.
 const EVIDENCE_MAX: usize = 6;
+
+const DIFFERENCES_MAX: usize = 2;
 
 #[derive(Debug, Default, PartialEq)]
 pub struct EffectResults {
@@ -63,6 +66,20 @@ pub fn describe(write: &WriteTrials) -> Result<String, &'static str> {
     Ok(text)
 }
 
+/// Describes the fields of kept items that a deployment has changed, and that were not sent.
+pub fn describe_differences(log: &EffectLog) -> Option<String> {
+    let differences = log.kept.iter().flat_map(|it| &it.differences);
+    let texts = BTreeSet::from_iter(differences.map(|it| {
+        let verb = match it.kind {
+            ChangeKind::Added => "adds",
+            ChangeKind::Removed => "lacks",
+            ChangeKind::Set | ChangeKind::By => "has another",
+        };
+        format!("{} {verb} `{}`", it.place.read, it.place.path.trim_start_matches("[]."))
+    }));
+    (!texts.is_empty()).then(|| list_names(texts.into_iter(), DIFFERENCES_MAX))
+}
+
 impl EffectResults {
     fn add_write(&mut self, model: &WriteModel<'_>) {
         let WriteTrials { write, updates, trials, .. } = model.write;
@@ -101,7 +118,7 @@ impl EffectResults {
         }
     }
 
-    fn add_kept(&mut self, KeptItems { writes, changes, control, reads }: &KeptItems) {
+    fn add_kept(&mut self, KeptItems { writes, changes, control, reads, .. }: &KeptItems) {
         let mut changes = Vec::from_iter(changes.iter().filter(|it| !control.contains(&it.place)));
         writes.iter().for_each(|write| self.set(write, WriteRule::Durable, changes.is_empty()));
         let Some(read) = changes.first().map(|it| &it.place.read) else { return };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use squall_record::is_same_value;
 use squall_record::trial::{ChangeKind, FieldUpdate, ReadChange};
 
 use crate::diff::text;
@@ -11,14 +12,12 @@ use crate::diff::text;
 /// another value. Both are bodies. `created` has the changes of the creation that still hold.
 pub fn find_updates([creation, update]: [&Value; 2], created: &[ReadChange]) -> Vec<FieldUpdate> {
     let [old, new] = [creation, update].map(fields);
-    // A form sends numbers as text.
-    let is_same = |one: &str, other: &str| one.trim_matches('"') == other.trim_matches('"');
 
     let mut all = Vec::new();
     for change in created.iter().filter(|it| it.kind == ChangeKind::Added) {
         let name = change.place.path.rsplit('.').next().unwrap_or_default();
         let (Some(old), Some(new)) = (old.get(name), new.get(name)) else { continue };
-        if is_same(&change.value, old) && !is_same(old, new) {
+        if is_same_value(&change.value, old) && !is_same_value(old, new) {
             all.push(FieldUpdate {
                 place: change.place.clone(),
                 old: old.clone(),
@@ -30,7 +29,7 @@ pub fn find_updates([creation, update]: [&Value; 2], created: &[ReadChange]) -> 
 }
 
 /// Returns the scalars outside of lists, by their last key.
-fn fields(body: &Value) -> BTreeMap<&str, String> {
+pub(crate) fn fields(body: &Value) -> BTreeMap<&str, String> {
     let mut all = BTreeMap::new();
     for (name, field) in body.as_object().into_iter().flatten() {
         match field {

@@ -30,6 +30,9 @@ pub struct Deployment {
     /// Further single values of Helm charts.
     #[serde(skip)]
     pub set: BTreeMap<String, String>,
+    /// The Kubernetes workloads that are restarted afterwards.
+    #[serde(skip)]
+    pub restart: Vec<String>,
     /// If set, only the image of the target differs from the previous deployment.
     pub image: Option<String>,
     /// Whether this returns to the version in which the system started. Planning sets it.

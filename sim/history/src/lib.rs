@@ -9,6 +9,7 @@
 pub mod bank;
 pub mod counter;
 pub mod finishes;
+pub mod keeps_fields;
 pub mod linearizable;
 pub mod list_append;
 pub mod lock;

@@ -1,5 +1,6 @@
 //! Verifies without faults that the items of a collection can be written and read back.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use squall_record::UncheckedRequest;
@@ -65,6 +66,8 @@ pub(crate) struct VerifiedCollection {
     pub(crate) lag: Duration,
     pub(crate) items: WrittenItems,
     pub(crate) status: Option<FinalStatus>,
+    /// See [`status::returned_fields`].
+    pub(crate) returned_fields: BTreeMap<String, String>,
     /// The reads at other entry points that return each marker at least once.
     pub(crate) deliveries: Vec<(RequestStep, MarkerPath)>,
 }
@@ -93,6 +96,7 @@ impl VerifiedCollection {
             items,
             route: String::new(),
             status: None,
+            returned_fields: BTreeMap::new(),
             deliveries: Vec::new(),
         }
     }
@@ -163,8 +167,10 @@ pub(crate) async fn retain(
     for (collection, early) in verified.into_iter().zip(early) {
         match read_in_new_session(&collection, probe).await {
             Ok(()) => {
-                let status = status::find(&early, &status::read_items(&collection, probe).await);
-                retained.push(VerifiedCollection { status, ..collection });
+                let settled = status::read_items(&collection, probe).await;
+                let status = status::find(&early, &settled);
+                let returned_fields = status::returned_fields(&collection.write.body, &settled);
+                retained.push(VerifiedCollection { status, returned_fields, ..collection });
             }
             Err(reason) => unchecked.push(UncheckedRequest::new(
                 collection.write.name(),

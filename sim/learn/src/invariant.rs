@@ -1,11 +1,14 @@
 //! A derived invariant, and its conversion to the invariant of a scenario.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_check::{FinishesInvariant, Invariant, SetInvariant};
+use squall_check::{FinishesInvariant, Invariant, KeepsFieldsInvariant, SetInvariant};
 use squall_scenario::units::Time;
 use squall_yaml::SingleOrMany;
+
+use crate::DerivedClient;
 
 /// A checker of one collection. Unlike an [`Invariant`], it can be deserialized from JSON.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
@@ -62,5 +65,22 @@ impl From<DerivedInvariant> for Invariant {
                 })
             }
         }
+    }
+}
+
+/// The fields that the items of a collection must keep across a deployment.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+pub struct KeptFields {
+    pub(crate) clients: Vec<String>,
+    pub(crate) id: String,
+    pub fields: BTreeMap<String, String>,
+    /// The client that reads whole items, unless [`DerivedInvariant::Finishes`] has one.
+    pub(crate) reader: Option<DerivedClient>,
+}
+
+impl From<&KeptFields> for Invariant {
+    fn from(KeptFields { clients, id, fields, .. }: &KeptFields) -> Self {
+        let of = SingleOrMany(clients.clone());
+        Self::from(KeepsFieldsInvariant { of, id: id.clone(), fields: fields.clone() })
     }
 }

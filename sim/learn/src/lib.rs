@@ -14,7 +14,7 @@
 //! | `access` | how clients authenticate |
 //! | `collection`, `read_back` | verify that a read returns every write |
 //! | `flow` | the requests whose effects are checked |
-//! | `status` | finds the field that shows that an item is finished |
+//! | `status` | finds the fields that an item keeps, and the one that shows that it is finished |
 //! | `workload` | selects the clients and invariants for the verified requests |
 //! | `client`, `invariant` | their serializable forms, and the conversion to those of a scenario |
 
@@ -51,7 +51,7 @@ use squall_yaml::FileProblems;
 pub use client::DerivedClient;
 pub use collection::{ProbeActivity, WRITES_PER_SAMPLE};
 pub use example::{ExampleRequest, ExampleResponse};
-pub use invariant::DerivedInvariant;
+pub use invariant::{DerivedInvariant, KeptFields};
 pub use openapi::{ApiDocument, GENERATED_PASSWORD, MARKER_PREFIXES, derive, find};
 pub use replay::derive_from_examples;
 
@@ -75,6 +75,9 @@ pub struct DerivedWorkload {
     /// Clients that write, or that register a user.
     pub write_clients: Vec<DerivedClient>,
     pub invariants: Vec<DerivedInvariant>,
+    /// They apply only to a scenario that starts in another version.
+    #[serde(default)]
+    pub kept_fields: Vec<KeptFields>,
     /// The write and the read of each collection, as in `POST /orders`.
     pub collections: Vec<(String, String)>,
     /// The writes whose effects one of `write_clients` checks.
@@ -113,7 +116,12 @@ impl DerivedWorkload {
     pub fn apply_to(&self, base: Scenario) -> Result<Scenario, Diagnostics> {
         let mut problems = FileProblems::new(base.file.clone());
         let mut clients = Vec::new();
-        for client in self.read_clients.iter().chain(&self.write_clients) {
+        let kept = self
+            .kept_fields
+            .iter()
+            .filter(|it| base.system.version.is_some() && !it.fields.is_empty());
+        let readers = kept.clone().flat_map(|it| &it.reader);
+        for client in self.read_clients.iter().chain(&self.write_clients).chain(readers) {
             clients.extend(problems.check(0, client.to_scenario()));
         }
         // An omitted client would cause further errors about the variables that it collects.
@@ -122,7 +130,8 @@ impl DerivedWorkload {
         }
         let clients = problems.finish(Some(clients))?;
 
-        let invariants = self.invariants.iter().cloned().map(Into::into).collect();
+        let invariants =
+            self.invariants.iter().cloned().map(Into::into).chain(kept.map(Into::into)).collect();
         let mut scenario = Scenario { clients, invariants, ..base };
         scenario.bind_invariants()?;
         Ok(scenario)

@@ -1,10 +1,15 @@
-//! Finds the field of an item that shows when its asynchronous work is finished, such as `status: done`.
+//! Reads whole items. Finds the fields that they have as they were sent, and the one that shows when their
+//! asynchronous work is finished, such as `status: done`.
+
+use std::collections::BTreeMap;
 
 use serde_json::Value;
+use squall_record::is_same_value;
+use squall_scenario::is_credential_name;
 
 use crate::ApiTransport;
 use crate::collection::{VerifiedCollection, open_session};
-use crate::json::{ValuePath, to_text};
+use crate::json::{ValuePath, scalars, to_text};
 use crate::names::{is_in, words};
 use crate::probe::{ApiProbe, fill_generated};
 use crate::read_back::{MarkerPath, ReadBack};
@@ -42,6 +47,18 @@ pub(crate) async fn read_items(
     let markers = Vec::from_iter(markers);
     let all = texts.iter().filter_map(|text| serde_json::from_str::<Value>(text).ok());
     all.filter(|item| markers.contains(&to_text(&item[read_back.path.key()]))).collect()
+}
+
+/// Returns the constant fields of `body` that all `items` have with the same value.
+pub(crate) fn returned_fields(body: &Value, items: &[Value]) -> BTreeMap<String, String> {
+    let sent =
+        scalars(body).into_iter().map(|(path, value)| (path.key().to_owned(), to_text(value)));
+    let returned = sent.filter(|(field, value)| {
+        let is_returned =
+            |item: &Value| item.get(field).is_some_and(|it| is_same_value(&to_text(it), value));
+        !is_credential_name(field) && !items.is_empty() && items.iter().all(is_returned)
+    });
+    returned.collect()
 }
 
 /// Returns a field that has one value in all `settled` items. It must have had another value in an

@@ -10,7 +10,7 @@ use crate::access::ApiAccess;
 use crate::client::{ClientRole, DerivedClient, MarkedWrite};
 use crate::collection::VerifiedCollection;
 use crate::flow::EffectFlow;
-use crate::invariant::DerivedInvariant;
+use crate::invariant::{DerivedInvariant, KeptFields};
 use crate::read_back::{MarkerPath, Paging, ReadBack};
 use crate::status::{FinalStatus, item_path};
 use crate::step::RequestStep;
@@ -67,7 +67,16 @@ pub(crate) fn build(
         let pause = Duration::from_secs(pause_s(collection.lag.as_secs() + 1));
         let name = &collection.name;
         let is_concurrent = !is_rate_limited && !collection.is_slow;
-        let clients = builder.collection(collection, think_time, pause, is_concurrent);
+        let mut clients = builder.collection(collection, think_time, pause, is_concurrent);
+        let reader = format!("status-{name}");
+        workload.kept_fields.push(KeptFields {
+            reader: clients
+                .extract_if(.., |it| it.name == reader && collection.status.is_none())
+                .next(),
+            clients: vec![format!("write-{name}"), reader.clone()],
+            id: collection.read_back.path.key().to_owned(),
+            fields: collection.returned_fields.clone(),
+        });
         workload.write_clients.extend(clients);
         workload.concurrent_writers.extend(is_concurrent.then(|| format!("concurrent-{name}")));
         workload.collections.push((collection.write.name(), collection.read_back.step.name()));
@@ -141,7 +150,7 @@ impl ClientBuilder<'_> {
             path,
         };
         roles.push(("read", reader(read_back.path.clone())));
-        if let Some(path) = item_path(read_back).filter(|_| collection.status.is_some()) {
+        if let Some(path) = item_path(read_back) {
             roles.push(("status", reader(MarkerPath::Json(path))));
         }
 

@@ -29,6 +29,8 @@ pub enum AnomalyKind {
     Duplicated,
     /// Work that was accepted and never completed.
     Unfinished,
+    /// A field of an item no longer has the value that was written.
+    Changed,
     Unexpected,
     Divergent,
     Reordered,
@@ -99,6 +101,7 @@ impl fmt::Display for Anomaly {
             Lost => write!(f, "{count} acknowledged write{s} {were} lost"),
             Duplicated => write!(f, "{count} write{s} {were} duplicated"),
             Unfinished => write!(f, "{count} accepted item{s} {were} never finished"),
+            Changed => write!(f, "{count} item{s} {were} read with a value that was not written"),
             Unexpected => write!(f, "{count} value{s} {were} read without a successful write"),
             Divergent => write!(f, "{count} value{s} {were} missing from some replicas"),
             Reordered => write!(f, "{count} value{s} {were} delivered out of order"),

@@ -43,6 +43,8 @@ pub enum Event {
     InitAborted,
     /// The kubelet restarts a container because its liveness or startup probe failed.
     Unhealthy,
+    /// A container has not stopped within its grace period, and gets SIGKILL. Recorded only in the simulation.
+    GraceExpired,
     /// A process exited with this error.
     ProcessFailed(String),
     /// A proxy logged this message about a backend server going up or down.
@@ -133,6 +135,7 @@ impl fmt::Display for Event {
             }
             Self::InitAborted => f.write_str("the main process aborted"),
             Self::Unhealthy => f.write_str("a liveness or startup probe failed"),
+            Self::GraceExpired => f.write_str("killed, because its grace period expired"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
             Self::Fault { description: text, .. }
             | Self::Healed(text)

@@ -61,9 +61,13 @@ impl FailedCheck {
     }
 }
 
-/// Returns the name of an invariant for a report. A default scenario has the checker `set`, which its user never named.
+/// Returns the name of an invariant for a report. A default scenario has checkers that its user never named.
 pub fn describe_invariant(name: &str) -> &str {
-    if name == "set" { "no write is lost or duplicated" } else { name }
+    match name {
+        "set" => "no write is lost or duplicated",
+        "keeps-fields" => "items keep their values",
+        _ => name,
+    }
 }
 
 impl Invariant {

@@ -29,6 +29,7 @@
 //! | `rejected_syscall` | a syscall that a guest could not make |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
+//! | `version` | which version of the system a container ran |
 //! | [`request_trace`] | the path of one request or value through the system |
 //! | [`value_trace`] | what the trace of a lost or duplicated value shows |
 //! | [`dump`] | the state of guest processes, for debugging |
@@ -89,6 +90,7 @@ pub mod trial;
 pub mod untrusted;
 pub mod value_trace;
 pub mod verified;
+mod version;
 pub mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,7 +118,7 @@ pub use format::{FORMAT, Versioned};
 pub use leader::{FailoverCounts, Leader};
 pub use log::{Line, Log};
 pub use name::{Name, pod_name};
-pub use operation::{Dependency, Operation, OperationOwner};
+pub use operation::{Dependency, Operation, OperationOwner, is_same_value};
 pub use origin::{BuildInfo, Origin};
 pub use preemption::Preemption;
 pub use process::{ProcessExit, ProcessLife, Terminator};
@@ -140,6 +142,7 @@ pub use timed_event::{TimedEvent, micros};
 pub use trial::{EffectLog, WriteRule};
 pub use value_trace::{ValueCause, ValueTrace};
 pub use verified::{UncheckedRequest, Verified};
+pub use version::Versions;
 pub use view::PhaseView;
 
 /// Everything recorded during a run.

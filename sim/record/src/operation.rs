@@ -89,3 +89,9 @@ pub struct Dependency {
     /// The evidence for the edge: `read [1, 2] of key 4, before 3 was appended`.
     pub reason: String,
 }
+
+/// Returns true if two values of a field are equal as text or as numbers. An API may return `25` as `"25.00"`.
+pub fn is_same_value(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|it| it.trim_matches('"'));
+    one == other || one.parse::<f64>().is_ok_and(|number| other.parse() == Ok(number))
+}

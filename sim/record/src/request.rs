@@ -46,6 +46,10 @@ pub struct RequestRecord {
     /// The client's own classification, if its settings override [`HttpResult::classify`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Outcome>,
+    /// The host that sent an error response, followed by those that were called meanwhile. Recorded only in the
+    /// experiments of a simulation with a deployment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<Name>,
 }
 
 impl RequestRecord {
@@ -64,6 +68,7 @@ impl RequestRecord {
             body: None,
             operation: None,
             effect: None,
+            hosts: Vec::new(),
         }
     }
 
@@ -72,9 +77,12 @@ impl RequestRecord {
         self.sent_us.saturating_add(self.latency_us)
     }
 
-    /// Returns true if the status is 200 to 399. Redirects count as success, as in browsers.
+    /// Returns true if the status is 101, or 200 to 399. Redirects count as success, as in browsers.
     pub fn is_ok(&self) -> bool {
-        matches!(self.outcome, HttpResult::Status(200..=399) | HttpResult::Reported(Outcome::Ok))
+        matches!(
+            self.outcome,
+            HttpResult::Status(101 | 200..=399) | HttpResult::Reported(Outcome::Ok)
+        )
     }
 
     /// Returns true if a report lists this request as failed. A 404 after the last page completes a successful read.

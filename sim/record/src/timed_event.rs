@@ -7,6 +7,9 @@ use crate::Fault;
 use crate::event::{Cause, Event};
 use crate::name::Name;
 
+/// The host of a deployment that changes several services. Its description names them.
+pub const SYSTEM: &str = "system";
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TimedEvent {
     /// Microseconds since the start of the run.
@@ -38,6 +41,7 @@ impl TimedEvent {
         let Self { host, event, .. } = self;
         match event.fault() {
             Some(Fault::Link(_) | Fault::Reset) => event.to_string(),
+            Some(Fault::Deploy(_)) if host.as_str() == SYSTEM => event.to_string(),
             Some(
                 Fault::Process(_)
                 | Fault::PowerOff
@@ -68,6 +72,10 @@ impl TimedEvent {
     /// Returns true if the event is an injected fault.
     pub fn is_fault(&self) -> bool {
         self.event.cause() == Cause::Fault
+    }
+
+    pub fn is_deployment(&self) -> bool {
+        matches!(self.event.fault(), Some(Fault::Deploy(_)))
     }
 
     /// Returns true if the event is a step that can make a process or a request fail.

@@ -131,6 +131,9 @@ pub struct KeptItems {
     /// The writes of the flow.
     pub writes: Vec<String>,
     pub changes: Vec<ReadChange>,
+    /// After a deployment, the changes of fields that the flow did not send. They are not violations.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<ReadChange>,
     /// The places that also change in as much time without faults.
     pub control: BTreeSet<ReadPlace>,
     /// The last read before the faults and the last one after them, as indices into the record's `requests`.
@@ -194,9 +197,10 @@ impl EditText for EffectLog {
                 unread.edit_text(editor);
             }
         }
-        for KeptItems { writes, changes, control, reads: _ } in &mut self.kept {
+        for KeptItems { writes, changes, differences, control, reads: _ } in &mut self.kept {
             writes.edit_text(editor);
             changes.edit_text(editor);
+            differences.edit_text(editor);
             control.edit_text(editor);
         }
     }

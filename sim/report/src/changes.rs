@@ -9,7 +9,7 @@ use squall_record::signature::pattern;
 use squall_record::untrusted::one_line;
 use squall_record::{
     ContactKind, Event, FaultEffects, FaultInterval, Line, ProcessExit, ProcessLife, RunRecord,
-    Terminator,
+    Terminator, Versions,
 };
 
 use crate::time::clock;
@@ -20,6 +20,7 @@ const WRAP_CHARS: usize = 20;
 /// Times are microseconds since the start of the run.
 pub(crate) struct Changes<'a> {
     effects: FaultEffects<'a>,
+    versions: Versions<'a>,
     period_us: Range<u64>,
     /// The changes that are closest to this time are preferred.
     focus_us: u64,
@@ -58,7 +59,8 @@ impl<'a> Changes<'a> {
             effects.faults.extend(previous);
         }
 
-        let mut changes = Self { effects, period_us: from_us..to_us, focus_us };
+        let mut changes =
+            Self { effects, versions: Versions::new(record), period_us: from_us..to_us, focus_us };
         let fault_us = changes.effects.faults.first().map(|it| it.from_us);
         let exits_us = changes.unplanned_exits().map(ProcessLife::ended_us);
         let exits_us = exits_us
@@ -131,12 +133,16 @@ impl<'a> Changes<'a> {
     fn events(&self) -> Vec<Change> {
         let FaultEffects { record, pods, .. } = &self.effects;
         let events = record.events.iter().filter(|it| {
-            use Event::{OomKilled, ProcessCrashed, Ran, Unhealthy};
-            matches!(it.event, Ran(_) | OomKilled | ProcessCrashed { .. } | Unhealthy)
+            use Event::{GraceExpired, OomKilled, ProcessCrashed, Ran, Unhealthy};
+            matches!(
+                it.event,
+                Ran(_) | GraceExpired | OomKilled | ProcessCrashed { .. } | Unhealthy
+            )
         });
         let events = events.map(|it| {
             let service = pods.service(it.host.as_str());
-            (it.at_us, service, format!("{service}: {}", it.event))
+            let version = self.versions.suffix(it.host.as_str(), it.at_us);
+            (it.at_us, service, format!("{service}{version}: {}", it.event))
         });
 
         let exits = self.unplanned_exits().filter_map(|life| {
@@ -144,9 +150,20 @@ impl<'a> Changes<'a> {
             let service = pods.service(life.container.as_str());
             let restart = if is_restarted { "" } else { " and was not restarted" };
             let logged = self.exit_line(life).map(|line| without_timestamp(&line.text));
-            let error = record.exit_error(life.container, at_us).or(logged);
-            let error = error.map(|it| format!(": {it}")).unwrap_or_default();
-            Some((at_us, service, format!("{service} exited with status {status}{restart}{error}")))
+            let error = match (record.exit_error(life.container, at_us), logged) {
+                (Some(error), _) => format!(": {error}"),
+                (None, Some(line)) if is_error(line) && (1..128).contains(&status) => {
+                    format!(": {line}")
+                }
+                (None, Some(line)) => format!("; its last line: {line}"),
+                (None, None) => String::new(),
+            };
+            let version = self.versions.suffix(life.container.as_str(), life.started_us);
+            Some((
+                at_us,
+                service,
+                format!("{service}{version} exited with status {status}{restart}{error}"),
+            ))
         });
         let leaders =
             record.leaders.iter().map(|it| (it.from_us, it.host.as_str(), it.to_string()));
@@ -170,8 +187,10 @@ impl<'a> Changes<'a> {
             *at_us = it.at_us.max(*at_us);
         }
 
-        let services =
+        let jobs = record.completed_jobs();
+        let mut services =
             BTreeSet::from_iter(processes.iter().map(|it| pods.service(it.container.as_str())));
+        services.retain(|it| !jobs.contains(*it));
         let since = clock(self.period_us.start);
         let ended = last_us.iter().filter_map(|(&(host, peer, kind), &call_us)| {
             let last = |kind| last_us.get(&(host, peer, kind)).copied();
@@ -232,7 +251,8 @@ impl<'a> Changes<'a> {
                 && !quoted.contains(&(line.at_us, &line.text))
             {
                 let rank = if is_error(&line.text) { Rank::Error } else { Rank::Other };
-                let text = format!("{} | {}", pod.workload, without_timestamp(&line.text));
+                let version = self.versions.suffix(line.host.as_str(), line.at_us);
+                let text = format!("{}{version} | {}", pod.workload, without_timestamp(&line.text));
                 new.push((line.at_us, pod.workload.as_str(), text, rank));
             }
         }
@@ -257,20 +277,31 @@ impl<'a> Changes<'a> {
         changes.into_values().collect()
     }
 
-    /// Returns the last error that a process logged just before it terminated itself.
+    /// Returns the last error that a process logged just before it terminated itself, or else its last message.
     fn exit_line(&self, life: &ProcessLife<'_>) -> Option<&'a Line> {
-        let exit = life.exit.filter(|it| (1..128).contains(&it.status))?;
-        let from_us = exit.at_us.saturating_sub(LAST_LINES_WINDOW_US).max(life.started_us);
-
+        let exit = life.exit?;
         let lines = &self.effects.record.log.lines;
         let earlier = lines[..lines.partition_point(|it| it.at_us <= exit.at_us)].iter().rev();
-        let mut recent = earlier.take_while(|it| it.at_us >= from_us);
-        recent.find(|it| it.host == *life.container && is_message(it) && is_error(&it.text))
+        let own = earlier.take_while(|it| it.at_us >= life.started_us);
+        let mut own = own.filter(|it| it.host == *life.container && is_message(it));
+
+        let mut recent = own.clone().take_while(|it| it.at_us + LAST_LINES_WINDOW_US >= exit.at_us);
+        recent
+            .find(|it| is_error(&it.text) && (1..128).contains(&exit.status))
+            .or_else(|| own.next())
     }
 
+    /// Omits the jobs that have completed normally.
     fn unplanned_exits(&self) -> impl Iterator<Item = &ProcessLife<'a>> {
-        let all = self.effects.processes.iter();
-        all.filter(|it| it.exit.is_some() && it.terminator != Some(Terminator::Step))
+        let jobs = self.effects.record.completed_jobs();
+        self.effects.processes.iter().filter(move |life| {
+            // Kubernetes lets only the pods of jobs finish.
+            let is_job = life.pod.is_some_and(|pod| {
+                jobs.contains(pod.workload.as_str()) || (pod.node.is_some() && pod.is_final)
+            });
+            life.terminator != Some(Terminator::Step)
+                && life.exit.is_some_and(|it| it.status != 0 || !is_job)
+        })
     }
 
     fn contains(&self, at_us: u64) -> bool {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use squall_record::untrusted::one_line;
 use squall_record::{
     ContactKind, Failure, HttpResult, Invariant, Name, Pods, PropertyKind, RequestRecord,
-    RunRecord, Signature, Summary, THE_SYSTEM_STARTS, ValueCause, ValueTrace,
+    RunRecord, Signature, Summary, THE_SYSTEM_STARTS, ValueCause, ValueTrace, Versions,
 };
 
 use crate::changes::Changes;
@@ -146,7 +146,12 @@ impl<'a> Explanation<'a> {
 
     /// Shows the series of a client's failures that includes `failed`, and the success before it.
     fn add_request(&mut self, record: &RunRecord, failed: &RequestRecord) -> (Range<u64>, u64) {
-        let own = record.requests.iter().filter(|it| it.client == failed.client);
+        let is_deployment = record.events.iter().any(|it| it.is_deployment());
+        // A page may work while its scripts do not.
+        let is_same = |it: &&RequestRecord| {
+            it.client == failed.client && (it.step == failed.step || !is_deployment)
+        };
+        let own = record.requests.iter().filter(is_same);
         let success = own.clone().rfind(|it| !it.has_failed() && it.sent_us < failed.sent_us);
         let success_us = success.map(|it| it.sent_us);
         let later = own.filter(|it| Some(it.sent_us) > success_us);
@@ -173,6 +178,7 @@ impl<'a> Explanation<'a> {
             _ => String::new(),
         };
         self.events.push((last.ended_us(), format!("a request{server} failed{series}")));
+        self.details.extend(describe_hosts(record, last));
         (success_us.unwrap_or(0)..last.ended_us(), last.ended_us())
     }
 
@@ -201,6 +207,20 @@ impl<'a> Explanation<'a> {
             stack.iter().flat_map(|it| dump::stack_lines(it, lines_max)).take(lines_max + 1),
         );
     }
+}
+
+/// Returns `web-7d-x (old version) responded; meanwhile there were calls to prices-5f-y (new version)`.
+fn describe_hosts(record: &RunRecord, request: &RequestRecord) -> Option<String> {
+    let versions = Versions::new(record);
+    let mut hosts = request
+        .hosts
+        .iter()
+        .map(|it| format!("{it}{}", versions.suffix(it.as_str(), request.sent_us)));
+    let first = hosts.next()?;
+    Some(match Vec::from_iter(hosts).join(", ") {
+        called if called.is_empty() => format!("{first} responded"),
+        called => format!("{first} responded; meanwhile there were calls to {called}"),
+    })
 }
 
 /// Formats events with their times, in time order.

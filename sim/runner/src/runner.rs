@@ -270,6 +270,9 @@ impl Runner {
             || self.journal.reports().command_count() > setup_commands;
         outcome.access = recorder.access().max(has_programs.then_some(Access::Unknown));
         outcome.requests = recorder.take();
+        if self.scenario.has_deployment() {
+            squall_check::impact::add_hosts(&mut outcome.requests, &self.platform.calls());
+        }
         outcome.bodies = recorder.take_examples();
         outcome.exchanges = recorder.take_exchanges();
         outcome.contacts = self.platform.contacts();

@@ -6,6 +6,7 @@
 
 mod branch;
 mod certificates;
+mod changes;
 mod checkout;
 mod cluster;
 mod environment;
@@ -42,6 +43,7 @@ use squall_view::ProjectView;
 use squall_yaml::{FileProblems, suggestion};
 
 pub use branch::{BranchFaults, PlannedBranch};
+pub use changes::VersionChanges;
 pub use checkout::{CHECKOUT_MARKER, CHECKOUTS};
 pub use cluster::PlannedSystem;
 pub use harness::{TestHarness, TestTemplate};

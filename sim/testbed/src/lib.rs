@@ -13,7 +13,7 @@
 //! | `short` | the scenario that `squall init` writes |
 //! | `findings` | measures the accepted findings that have no size |
 //! | `calls` | the run that finds the distinct calls between services and storage syscalls |
-//! | `probes` | the runs on which the scenario depends: discovery, trials and the baseline |
+//! | `probes` | the runs on which the scenario depends: discovery and the baseline |
 //! | `project` | reads and plans a scenario, without running it |
 //! | `examples` | reads example requests |
 //! | `options` | applies the selecting options to a scenario |
@@ -48,6 +48,7 @@ mod request;
 mod run;
 mod short;
 mod testbed;
+mod unchanged;
 
 pub use calls::NoCalls;
 pub use examples::{example_reads_files, masked_option};
@@ -58,3 +59,4 @@ pub use request::{Code, Findings, NoWorkingRequest, OpenError, Request, Source, 
 pub use run::PlannedRun;
 pub use short::short_request;
 pub use testbed::Testbed;
+pub use unchanged::UnchangedRelease;

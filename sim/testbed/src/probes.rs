@@ -2,15 +2,15 @@
 
 pub(crate) mod baseline;
 mod discovery;
-mod trials;
 
 use std::time::Duration;
 
-use squall_discovery::{Discovery, GeneratedScenario, Goal, Probes, generate};
+use squall_discovery::{Discovery, GeneratedScenario, Goal, Probes, Upgrade, generate};
 use squall_scenario::Scenario;
 
 use crate::project::Project;
 use crate::request::{NoWorkingRequest, OpenError, Request, Target};
+use crate::unchanged::UnchangedRelease;
 
 /// The scenario that a project runs.
 pub(crate) struct Probed {
@@ -19,7 +19,7 @@ pub(crate) struct Probed {
     pub(crate) start_cost: Option<Duration>,
 }
 
-/// Runs discovery if the scenario needs it, and the trials of an upgrade.
+/// Runs discovery if the scenario needs it, and plans both versions of an upgrade.
 pub(crate) fn run(project: &Project) -> Result<Probed, OpenError> {
     let selection = project.selection();
     let goal = Goal { is_simulated: !project.is_real(), explores: selection.explore };
@@ -38,9 +38,11 @@ pub(crate) fn run(project: &Project) -> Result<Probed, OpenError> {
     }
     if selection.from.is_some() {
         let scenario = generate(plan, &probes, goal)?.scenario;
-        let nothing = Discovery::default();
-        let found = probes.discovery.as_ref().unwrap_or(&nothing);
-        probes.upgrade = Some(trials::run(probed, scenario, found, goal, failure.is_some())?);
+        let both = probed.planner.plan(Upgrade::preparation(scenario))?;
+        if let Some(unchanged) = UnchangedRelease::of(&both).filter(|it| !it.is_certain) {
+            return Err(OpenError::Unchanged(unchanged));
+        }
+        probes.upgrade = Some(both);
     }
 
     if let Some(record) = failure {
@@ -57,14 +59,13 @@ pub(crate) fn run(project: &Project) -> Result<Probed, OpenError> {
 
 /// Reads a project of a real platform for the simulation, if its scenario needs probes and it can be simulated.
 fn simulated(project: &Project) -> Result<Option<Project>, OpenError> {
-    let is_upgrade = project.selection().from.is_some();
-    if !project.is_real() || !(is_upgrade || project.needs_discovery()) {
+    if !project.is_real() || !project.needs_discovery() {
         return Ok(None);
     }
     let request = project.planner.request.clone();
     match Project::read(Request { target: Target::Simulation, findings: None, ..request }) {
         Ok(simulated) => Ok(Some(simulated)),
-        Err(errors) if is_upgrade || !project.examples.examples.is_empty() => Err(errors.into()),
+        Err(errors) if !project.examples.examples.is_empty() => Err(errors.into()),
         // The real platform may accept what the simulation rejects.
         Err(errors) => {
             project.frontend().print(&format!(

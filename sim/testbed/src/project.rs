@@ -16,6 +16,7 @@ use crate::options::{read_scenario, start_in_old_version};
 use crate::planner::Planner;
 use crate::request::{Findings, OpenError, Request, Target};
 use crate::run::PlannedRun;
+use crate::unchanged::UnchangedRelease;
 
 /// The seed of a run if neither the user nor the scenario sets one.
 pub(crate) const DEFAULT_SEED: u64 = 1;
@@ -155,6 +156,15 @@ impl Project {
     /// Returns true if discovery looks for HTTP requests.
     pub(crate) fn probes_requests(&self) -> bool {
         !self.base().scenario.has_own_load() || !self.examples.examples.is_empty()
+    }
+
+    /// Plans both versions of an upgrade, and returns a result if they are the same.
+    pub fn unchanged_release(&self) -> Result<Option<UnchangedRelease>, Diagnostics> {
+        if self.selection().from.is_none() {
+            return Ok(None);
+        }
+        let both = squall_discovery::Upgrade::preparation(Scenario::clone(&self.base().scenario));
+        Ok(UnchangedRelease::of(&self.planner.plan(both)?))
     }
 
     pub(crate) fn selection(&self) -> &Selection {

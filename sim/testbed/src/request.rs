@@ -74,6 +74,8 @@ pub enum OpenError {
     Invalid(#[from] Diagnostics),
     #[error("{}", describe(&.0.record.summary))]
     NoWorkingRequest(Box<NoWorkingRequest>),
+    #[error(transparent)]
+    Unchanged(crate::unchanged::UnchangedRelease),
     /// The local machine denies the sandbox, or a probe has no result.
     #[error("{0}")]
     Simulator(String),

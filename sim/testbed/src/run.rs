@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_check::verdict::{self, ControlResult};
+use squall_check::verdict::{self, Control, ControlResult};
 use squall_explore::BASELINE_SEED;
 use squall_finding::{Acceptance, FindingFile, accepted_failures};
 #[cfg(feature = "inspect")]
@@ -162,7 +162,9 @@ impl PlannedRun {
         run: impl Fn(&ScenarioPlan, &RunOptions) -> Result<RunRecord, E>,
     ) -> Result<(), E> {
         verdict::apply(&plan.rules(), record, |control| {
-            let mut plan = self.control_source.as_deref().unwrap_or(&self.plan).control(control);
+            // The source has no deployments, or those of other experiments.
+            let source = self.control_source.as_deref().filter(|_| control != Control::Redeploy);
+            let mut plan = source.unwrap_or(&self.plan).control(control);
             plan.workloads.clone_from(&self.plan.workloads);
             self.controls.get_or_run(&plan.scenario, || {
                 progress.control_started(control);

@@ -12,11 +12,13 @@
 //! | `call`, `redirect`, `cookies`, `tls` | sending a request |
 //! | `check`, `extract`, `metric` | reading a response |
 //! | `pagination` | a read that takes several requests |
+//! | `assets` | the scripts and stylesheets of a page |
 //! | `capture` | headers and bodies for the run record |
 //! | `session` | state that lasts for the whole run |
 //! | `shift` | the offset of the send times, which depends on the seed |
 //! | `results` | check results for wrong responses and flows that never complete |
 
+mod assets;
 mod call;
 mod capture;
 mod check;
@@ -48,6 +50,8 @@ use tokio::time::Instant;
 use crate::client::flow::FlowRunner;
 use crate::client::session::Session;
 use crate::recorder::Recorder;
+
+pub use assets::{Asset, find_assets};
 use squall_scenario::file::client::StatusRange;
 use squall_scenario::file::{RequestPace, ScenarioClient};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};

@@ -137,3 +137,22 @@ fn parameters_round_trip() {
     entries[0].1.value = YamlValue::List(invariants.iter().map(Invariant::to_yaml).collect());
     assert_eq!((invariants.len(), parse(&root)), (5, invariants));
 }
+
+#[test]
+fn field_must_keep_its_value_unless_it_changes_before_the_fault() {
+    let fields =
+        [("price", "25"), ("stock", "9")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let invariant = crate::KeepsFieldsInvariant { fields: fields.into(), ..Default::default() };
+    let with_last_read = |item: Value| {
+        let first = json!([{"id": 1, "price": 25, "stock": 8}, {"id": 2, "price": 0}]);
+        let mut run =
+            reported(&[("a", "add", json!(1)), ("a", "read", first), ("a", "read", json!([item]))]);
+        run.events.push(fault(2));
+        evaluate(&invariant, &run)
+    };
+
+    assert_eq!(with_last_read(json!({"id": 1, "price": "25.00"})).passed, Some(true));
+    assert_eq!(with_last_read(json!({"id": 2, "price": 0})).passed, None);
+    let renamed = with_last_read(json!({"id": 1, "cents": 2500}));
+    assert_eq!(renamed.detail, "1 changed: the `price` of 1 is missing, but was written as 25");
+}

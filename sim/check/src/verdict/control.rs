@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use squall_record::{Invariant, PropertyKind, RunRecord, Summary};
 
 use super::baseline::Ending;
+use super::deployment::DeploymentImpact;
 use super::frequency::{Class, Frequency};
 use super::{CheckResult, CheckRow, Rules, Run, crashes, is_decided_here, truncation, unsupported};
 
@@ -30,6 +31,8 @@ pub enum Control {
     },
     /// One user of each client that adds elements to a set adds this many. The final reads follow.
     Writes { count: u32 },
+    /// The deployments remain, but replace their containers with those of the first version.
+    Redeploy,
 }
 
 /// The results of the controls that have run.
@@ -38,6 +41,7 @@ pub struct Controls {
     pub baseline: Option<ControlResult>,
     pub negative: Option<ControlResult>,
     pub writes: Option<ControlResult>,
+    pub redeploy: Option<ControlResult>,
 }
 
 /// What a verdict needs from the record of a control.
@@ -55,6 +59,7 @@ pub struct ControlResult {
     pub passes: bool,
     /// See [`truncation::longest_reads`].
     pub(super) longest_reads: Vec<u32>,
+    pub(super) deployment: DeploymentImpact,
     /// The properties that were not satisfied or not reached.
     unmet: BTreeSet<String>,
     /// The rejected syscalls, if the system worked in spite of them.
@@ -86,6 +91,7 @@ impl ControlResult {
             serves: serves(&run),
             passes: !results.is_empty() && results.iter().all(|it| *it == Some(true)),
             longest_reads: truncation::longest_reads(summary),
+            deployment: DeploymentImpact::new(&run),
             unmet: summary.unmet.iter().map(|it| it.name.clone()).collect(),
             tolerated_syscalls: syscalls.map(|it| unsupported::identity(&run, it)).collect(),
         }

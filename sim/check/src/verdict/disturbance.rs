@@ -86,13 +86,20 @@ pub(super) fn all<'a>(run: &'a Run<'a>, from_us: u64, until_us: u64) -> Vec<Dist
 /// Returns the periods in which a container is not ready, or a client has errors after `from_us`.
 fn unavailability<'a>(run: &'a Run<'a>, from_us: u64) -> Vec<Disturbance<'a>> {
     let is_allowed = |container: &Name| run.exit_rule(container) == Some(ExitRule::Allowed);
+    let jobs = run.record.completed_jobs();
     let mut all = Vec::new();
     for history in run.record.pod_histories().into_values() {
         let ends_us = history.iter().skip(1).map(|(at_us, _)| *at_us).chain([ONGOING]);
         for (&(from_us, pod), to_us) in history.iter().zip(ends_us) {
             let pod = pod.filter(|it| !it.ready && !it.is_terminating() && !is_allowed(&it.name));
-            // Kubernetes lets only the pods of jobs finish.
-            let counts = |it: &&Pod| !it.is_final || it.node.is_none();
+            // Kubernetes lets only the pods of jobs finish. A deployment on Compose repeats its jobs, and may add some.
+            let is_job = |pod: &Pod| {
+                pod.node.is_some()
+                    || run.deployed_us().is_some_and(|at_us| {
+                        history[0].0 >= at_us || jobs.contains(pod.workload.as_str())
+                    })
+            };
+            let counts = |it: &&Pod| !it.is_final || !is_job(it);
             let Some(pod) = pod.filter(counts) else { continue };
             let subject = pod.workload.as_str();
             let kind = DisturbanceKind::Unready(pod);

@@ -45,7 +45,8 @@ pub(super) fn no_unexpected_exit(run: &Run<'_>) -> CheckResult {
         let class = format!("status {} in {service}", exit.status);
         let detail = format!("{} exited with status {}{why}", life.container, exit.status);
         let failed = run.violation((life.container, exit.at_us), Some(exit.status), class, detail);
-        let failed = Invariant { help: rule.is_none().then(|| allow_exits(service)), ..failed };
+        let help = run.help(exit.at_us, allow_exits(service)).filter(|_| rule.is_none());
+        let failed = Invariant { help, ..failed };
         // The log has an error message only if the process terminated itself.
         let has_message = (1..128).contains(&exit.status);
         return CheckResult::Failed(vec![if has_message {

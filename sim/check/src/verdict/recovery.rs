@@ -228,7 +228,7 @@ impl<'a> QuietPeriod<'a> {
         };
 
         let result = run.violation((host, at_us), status, cause.subject.to_owned(), detail);
-        Invariant { blames, help: Some(help(cause)), ..without_message(result) }
+        Invariant { blames, help: run.help(at_us, help(cause)), ..without_message(result) }
     }
 }
 

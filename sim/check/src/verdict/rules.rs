@@ -18,6 +18,7 @@ pub struct Rules {
     pub jobs: Vec<String>,
     pub no_crash: bool,
     pub no_oom_kill: bool,
+    pub requests_keep_working: bool,
     pub clients: Vec<ClientRules>,
     /// The services that the negative control stops. If there are none, it does not run.
     pub negative_control: Vec<String>,
@@ -35,6 +36,7 @@ impl Default for Rules {
             jobs: Vec::new(),
             no_crash: true,
             no_oom_kill: true,
+            requests_keep_working: false,
             clients: Vec::new(),
             negative_control: Vec::new(),
             lacks_workload: false,
@@ -44,13 +46,15 @@ impl Default for Rules {
 }
 
 impl Rules {
-    /// Returns true if a request has no response, or a status that is neither 200 to 399 nor ignored.
+    /// Returns true if a request has no response, or a status that is neither 200 to 399 nor ignored. With
+    /// `requests_keep_working`, only that check counts rejections, so that each is one finding.
     pub(crate) fn is_error(&self, request: &RequestRecord) -> bool {
         let is_ignored = |status| {
             let mut clients = self.clients.iter();
-            clients.any(|it| {
-                it.name == request.client.as_str() && it.ignored_statuses.contains(&status)
-            })
+            (self.requests_keep_working && (400..500).contains(&status))
+                || clients.any(|it| {
+                    it.name == request.client.as_str() && it.ignored_statuses.contains(&status)
+                })
         };
         !request.is_ok() && !matches!(request.outcome, HttpResult::Status(it) if is_ignored(it))
     }
@@ -138,6 +142,10 @@ pub enum ExitRule {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientRules {
     pub name: String,
+    /// The origin of its requests.
+    pub entry_point: String,
+    /// Whether it checks the effects of writes, and so provokes errors.
+    pub checks_effects: bool,
     /// Whether its load was on in a phase that is not an experiment. It then runs in the quiet period.
     pub has_load: bool,
     /// The HTTP statuses that are not errors, in addition to 200 to 399.

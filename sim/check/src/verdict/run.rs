@@ -79,6 +79,16 @@ impl<'a> Run<'a> {
         self.record.ended_us.is_none_or(|end_us| at_us <= end_us)
     }
 
+    /// Returns the time of the first deployment.
+    pub(super) fn deployed_us(&self) -> Option<u64> {
+        self.record.events.iter().find(|it| it.is_deployment()).map(|it| it.at_us)
+    }
+
+    /// Returns the advice to allow a failure at `at_us`, unless that could hide the defect of a release.
+    pub(super) fn help(&self, at_us: u64, text: String) -> Option<String> {
+        self.deployed_us().is_none_or(|deployed_us| at_us < deployed_us).then_some(text)
+    }
+
     /// Returns true if the baseline with the same seed is identical to the run until `at_us`.
     pub(super) fn is_before_faults(&self, at_us: u64) -> bool {
         self.first_fault_us.is_none_or(|fault_us| at_us < fault_us)

@@ -2,7 +2,7 @@
 
 use squall_record::{Invariant, PropertyKind, Signature, THE_SYSTEM_STARTS, WriteRule};
 
-use super::{CheckResult, Run, control, crashes, exits, recovery};
+use super::{CheckResult, Run, control, crashes, deployment, exits, recovery};
 
 const RESPONDS_AS_EXPECTED: &str = " responds as expected";
 
@@ -15,6 +15,7 @@ pub fn response_check_name(client: &str, step: &str) -> String {
 pub fn is_listed_only_on_failure(failure: &Signature) -> bool {
     let text = failure.to_string();
     text.contains(RESPONDS_AS_EXPECTED)
+        || text.contains(deployment::KEEPS_WORKING)
         || WriteRule::ALL.iter().any(|rule| text.ends_with(&rule.check_name("")))
         || CHECKS.iter().any(|row| failure.is_of(row.name))
 }
@@ -26,6 +27,7 @@ pub enum Check {
     NoCrash,
     NoOomKill,
     NoUnexpectedExit,
+    RequestsKeepWorking,
     ServicesRecover,
     NodesServe,
     DrainCompletes,
@@ -61,7 +63,7 @@ pub enum CheckEffect {
     Inconclusive { remedy: &'static str },
 }
 
-pub static CHECKS: [CheckRow; 19] = [
+pub static CHECKS: [CheckRow; 20] = [
     CheckRow {
         check: Check::SystemStarts,
         name: THE_SYSTEM_STARTS,
@@ -89,6 +91,15 @@ pub static CHECKS: [CheckRow; 19] = [
         condition: "a container exits with an error even without faults (rule 4), or exits in spite of `never` (rule 6)",
         effect: CheckEffect::Fails { setting: "`exits`" },
         evaluate: Some(exits::no_unexpected_exit),
+    },
+    CheckRow {
+        check: Check::RequestsKeepWorking,
+        name: "requests-keep-working",
+        condition: "a request has an error during or after a deployment that a [redeploy](deployments.md#the-rule) does not excuse (rule 4); a failure is named after its request, as in `POST /orders keeps working`",
+        effect: CheckEffect::Fails {
+            setting: "on with `--from`, or `default_properties: {requests-keep-working: true}`",
+        },
+        evaluate: Some(deployment::requests_keep_working),
     },
     CheckRow {
         check: Check::ServicesRecover,
@@ -231,6 +242,9 @@ impl CheckRow {
     /// Returns the row of a result, or `None` for a declared check. A property may have any name.
     pub(super) fn of(result: &Invariant) -> Option<&'static Self> {
         let is_builtin = result.property.as_ref().is_none_or(|it| it.kind == PropertyKind::Default);
-        CHECKS.iter().find(|row| is_builtin && row.name == result.name)
+        let is_of_request =
+            result.property.is_some() && result.name.ends_with(deployment::KEEPS_WORKING);
+        let name = if is_of_request { Check::RequestsKeepWorking.name() } else { &result.name };
+        CHECKS.iter().find(|row| is_builtin && row.name == name)
     }
 }

@@ -99,6 +99,7 @@ impl Case {
     fn against(&self, control: &Self) -> String {
         let result = Some(ControlResult::new(&self.rules, &control.record));
         self.describe(&Controls {
+            redeploy: None,
             baseline: result.clone(),
             negative: result.clone(),
             writes: result,

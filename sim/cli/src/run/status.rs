@@ -43,7 +43,7 @@ impl StatusLine {
         let mut stages = vec!["starting the system".to_owned()];
         stages.extend(phases.map(|(number, name)| format!("phase {number} of {count}: {name}")));
         stages.push("finishing".to_owned());
-        stages.push("running a control without faults".to_owned());
+        stages.push("running a control".to_owned());
         // Real platforms print messages of their own, which a redrawn line would garble.
         let redraws = platform == PlatformKind::Simulation && io::stderr().is_terminal();
 

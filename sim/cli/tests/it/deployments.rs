@@ -113,7 +113,6 @@ fn upgrade_from_a_git_revision_changes_no_tracked_file() {
     let before = (git(project, "status --short --untracked-files=no"), read(project, "nginx.conf"));
 
     let text = run(project, "run . --from v1", 0);
-    assert!(!text.contains("No container differs"), "{text}");
     assert_contains(&text, &["ok    upgrade from v1", "ok    roll back to v1"]);
     assert_eq!(
         (git(project, "status --short --untracked-files=no"), read(project, "nginx.conf")),
@@ -147,42 +146,136 @@ phases:
 }
 
 #[test]
-fn request_that_the_new_version_breaks_is_named_and_fails_if_it_is_the_only_one() {
-    let admin =
-        NGINX_COMPOSE.replace("services:\n", "").replace("web", "admin").replace("8080", "8081");
+fn accepted_break_covers_only_its_request_and_status() {
+    let with = |locations: &str| NGINX.replacen("location", &format!("{locations} location"), 1);
+    let old =
+        with("location /a { return 200; } location /b { return 200; } location /c { return 404; }");
     let files = [
         ("compose.yaml", NGINX_COMPOSE),
-        ("nginx.conf", NGINX),
-        ("old/compose.yaml", &format!("{NGINX_COMPOSE}{admin}")),
-        ("old/nginx.conf", NGINX),
+        ("nginx.conf", &with("location /a { return 410; } location /b { return 200; }")),
+        ("old/compose.yaml", NGINX_COMPOSE),
+        ("old/nginx.conf", &old),
+        ("a.curl", "curl localhost:8080/a\ncurl localhost:8080/b\ncurl localhost:8080/c"),
     ];
     let project = &directory_with("deployments-requests", &files);
+    let command = "run . --from old --request a.curl";
+    let text = run_unwrapped(project, command, 1);
     assert_contains(
-        &run_unwrapped(project, "run . --from old --use admin=emulator", 0),
-        &["fails with the new version", "refused"],
+        &text,
+        &["FAIL upgrade from old GET /a fails", "(410)", "web (new version) responded"],
     );
+    assert!(!text.contains("recovery.within"), "{text}");
 
-    edit(project, "nginx.conf", "200", "404");
-    assert_contains(&run(project, "run . --from old", 1), &["FAIL  upgrade from old"]);
+    let finding = "squall/findings/upgrade-from-old.yaml";
+    write(project, finding, &(read(project, finding) + "accepted: removed\n"));
+    assert_contains(&run_unwrapped(project, command, 0), &["known", "GET /c: it is new"]);
+
+    edit(project, "nginx.conf", "/b { return 200", "/b { return 410");
+    assert_contains(&run_unwrapped(project, command, 1), &["GET /b fails"]);
+    write(project, "nginx.conf", &with("location /a { return 500; }"));
+    assert_contains(&run_unwrapped(project, command, 1), &["GET /a fails", "(500)"]);
 }
 
 #[test]
-fn server_error_of_the_new_version_is_not_a_removed_request() {
-    let admin =
-        NGINX_COMPOSE.replace("services:\n", "").replace("web", "admin").replace("8080", "8081");
-    let compose = format!("{NGINX_COMPOSE}{}", admin.replace("./nginx.conf", "./admin.conf"));
-    let files = [
-        ("compose.yaml", &*compose),
-        ("nginx.conf", NGINX),
-        ("admin.conf", &NGINX.replace("200", "500")),
-        ("old/compose.yaml", &compose),
-        ("old/nginx.conf", NGINX),
-        ("old/admin.conf", NGINX),
-    ];
-    let project = &directory_with("deployments-server-error", &files);
+fn renamed_workload_fails_although_a_worker_has_no_replica() {
+    let worker = "---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: worker}
+spec: {strategy: {type: Recreate}, selector: {matchLabels: {app: worker}},
+  template: {metadata: {labels: {app: worker}}, spec: {containers: [{name: a, image: example/web}]}}}";
+    let old = format!("{WEB}{worker}")
+        .replace("periodSeconds: 1", "periodSeconds: 1, initialDelaySeconds: 5");
+    let new = old.replace("example/web", "example/web:2");
+    let project =
+        &directory_with("deployments-renamed", &[("old/k8s.yaml", &old), ("k8s.yaml", &new)]);
+    let command = "run k8s.yaml --use example/web=stub --from old --experiment 'upgrade from old'";
+    run(project, command, 0);
 
-    let text = run(project, "run . --from old --use admin=emulator", 1);
-    assert_contains(&text, &["FAIL  upgrade from old", "500"]);
+    write(project, "k8s.yaml", &new.replacen("{name: web}", "{name: front}", 1));
+    assert_contains(
+        &run_unwrapped(project, command, 1),
+        &["but not in a redeploy", "upgraded: front, web, worker"],
+    );
+}
+
+/// Returns [`WEB`] as an nginx server with these locations.
+fn site(locations: &str) -> String {
+    let mounts = "image: nginx\n          volumeMounts: [{name: c, mountPath: /etc/nginx/conf.d}]";
+    let web = WEB.replace("image: example/web", mounts);
+    let web = web.replace(
+        "      containers:",
+        "      volumes: [{name: c, configMap: {name: site}}]\n      containers:",
+    );
+    format!(
+        "{web}---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: site}}\ndata:\n  a.conf: |
+    server {{ listen 3000; location /health {{ return 200; }} {locations} }}\n"
+    )
+}
+
+#[test]
+fn changed_config_map_restarts_pods_whose_pages_then_get_the_scripts_of_another_version() {
+    let page = |script: &str| {
+        site(&format!(
+            "location / {{ return 404; }} location = / {{ default_type text/html; return 200 '<script src={script}></script>'; }} \
+             location {script} {{ default_type text/javascript; return 200 '1'; }}"
+        ))
+    };
+    let files = [("old/k8s.yaml", &*page("/1.js")), ("k8s.yaml", &page("/2.js"))];
+    let project = &directory_with("deployments-assets", &files);
+    let command = "run k8s.yaml --use web=emulator --from old --experiment 'upgrade from old'";
+    assert_contains(&run_unwrapped(project, command, 1), &["a script of GET / fails", "(404)"]);
+
+    write(project, "k8s.yaml", &page("/1.js").replace("'1'", "'2'"));
+    run(project, command, 0);
+}
+
+#[test]
+fn rollback_runs_only_the_rollback_hooks() {
+    let hook = |event: &str| {
+        format!(
+            "---\napiVersion: batch/v1\nkind: Job\nmetadata: {{name: {event}, annotations: {{helm.sh/hook: {event}}}}}
+spec: {{template: {{spec: {{restartPolicy: Never, containers: [{{name: a, image: busybox, command: [sleep, '1']}}]}}}}}}\n"
+        )
+    };
+    let old = [WEB, &hook("pre-upgrade"), &hook("post-rollback")].concat();
+    let scenario = "scenario: s\nsystem: {kubernetes: k8s.yaml, use: {example/web: stub, busybox: emulator}}
+phases: [{phase: a, wait: {within: 1m}, steps: [apply: new]}, {phase: b, wait: {within: 1m}, steps: [apply: {}]}]";
+    let new = WEB.replace("example/web", "example/web:2");
+    let files = [("k8s.yaml", &*old), ("new/k8s.yaml", &new), ("s.yaml", scenario)];
+    let project = &directory_with("deployments-rollback", &files);
+
+    assert_contains(
+        &run(project, "run s.yaml --record r.json", 0),
+        &["rolled back; hooks: post-rollback"],
+    );
+    let record = read(project, "r.json");
+    assert!(
+        record.contains(r#""workload":"post-rollback""#)
+            && !record.contains(r#""workload":"pre-upgrade""#)
+    );
+}
+
+#[test]
+fn replicas_of_a_manifest_apply_in_spite_of_an_autoscaler() {
+    let autoscaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: web}
+spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, minReplicas: 3, maxReplicas: 5}";
+    let scenario = "scenario: s\nsystem: {kubernetes: k8s.yaml, use: {example/web: stub}}
+phases: [{phase: a, for: 30s, steps: [{at: 20s, apply: {}}]}]";
+    for (replicas, removes_pods) in [("  replicas: 2\n", true), ("", false)] {
+        let manifest = WEB.replace("  replicas: 2\n", replicas) + autoscaler;
+        let project = &directory_with(
+            "deployments-autoscaler",
+            &[("k8s.yaml", &manifest), ("s.yaml", scenario)],
+        );
+        run(project, "run s.yaml --record r.json", 0);
+        assert_eq!(read(project, "r.json").contains("Terminating"), removes_pods);
+    }
+}
+
+#[test]
+fn equal_versions_are_inconclusive_unless_their_images_are_built() {
+    let project = &directory_with("deployments-equal", &[("old/k8s.yaml", WEB), ("k8s.yaml", WEB)]);
+    let command = "run k8s.yaml --use example/web=stub --from old --junit r.xml --html r.html --markdown r.md";
+    assert_contains(&run(project, command, 2), &["nothing differs from old", "its own image tag"]);
+    assert_contains(&read(project, "r.md"), &["nothing differs from old"]);
 }
 
 #[test]
@@ -196,6 +289,7 @@ phases: [{phase: a, for: 2s, load: off}, {phase: b, for: 9s, load: 7/s, steps: [
         ("tests/.keep", ""),
     ];
     let project = &nginx_directory("deployments-init", &files);
+    edit(project, "nginx.conf", "hello", "goodbye");
 
     let text = run(project, "init s.yaml --from old --seed 1", 0);
     assert_contains(&text, &["version: old", "7/s", "upgrade from old"]);
@@ -222,7 +316,7 @@ fn replicated_workload_must_not_fail_during_a_rollout() {
         &[
             "ok    upgrade from old",
             "FAIL  roll back to old",
-            "downtime",
+            "but not in a redeploy",
             "both versions run as the same substitute",
         ],
     );

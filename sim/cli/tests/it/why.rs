@@ -257,7 +257,7 @@ phases: [{phase: a, for: 4s}]";
     let text = run_unwrapped(&project, "why x.yaml", 0);
     assert_contains(
         &text,
-        &["no-crash: ", "crashed with SIGSEGV", "app | oops", "and was not restarted"],
+        &["no-crash: ", "crashed with SIGSEGV", "its last line: oops", "and was not restarted"],
     );
     let json = out_json(&expect_status(&project, "why x.yaml --format json", 0));
     assert_eq!(json["check"]["name"], "no-crash");

@@ -328,8 +328,7 @@ fn upgrade_replaces_the_experiments_and_repeats_the_command() {
     let mut probes = probes(COMMAND);
     let preparation = Upgrade::preparation(generated(&old, &probes, SIMULATION));
     let plan = plan_with(&text, |_| preparation);
-    let [old_results, new] = <[TrialResults; 2]>::default();
-    probes.upgrade = Some(UpgradeProbes { plan, old: old_results, new });
+    probes.upgrade = Some(plan);
 
     let scenario = generated(&old, &probes, SIMULATION);
     assert_eq!(scenario.experiments(), ["upgrade from old", "roll back to old"]);

@@ -113,7 +113,7 @@ fn convert(
     context.resolutions = resolution::resolve_containers(&context);
 
     let rules = ApiRules::default();
-    let mut plan = KubePlan::default();
+    let mut plan = KubePlan { documents: manifests.documents.clone(), ..KubePlan::default() };
     for object in objects {
         rules.check(object.kind.name, &object.root(notes));
         // An excluded workload never starts, so it needs no implementation.

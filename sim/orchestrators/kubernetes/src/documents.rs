@@ -36,6 +36,8 @@ pub struct ParsedManifests {
     pub warnings: Vec<Diagnostic>,
     /// Every object as `KIND/NAME`, including skipped and excluded ones.
     pub references: Vec<String>,
+    /// See [`KubePlan::documents`](crate::KubePlan::documents).
+    pub(super) documents: Arc<[serde_json::Value]>,
     /// Skipped objects and annotations that make runs inconclusive.
     pub(super) unsupported: Vec<Diagnostic>,
     /// Whether a pod or a controller may create Secrets that the manifests do not define.
@@ -174,6 +176,7 @@ pub(super) struct ManifestReader {
     options: ManifestOptions,
     pub(super) installed: InstalledObjects,
     references: Vec<String>,
+    documents: Vec<serde_json::Value>,
     skipped: SkippedObjects,
     budget: ExpansionBudget,
     /// The canonical paths that are named, or that the search of a directory has reached.
@@ -385,7 +388,8 @@ impl ManifestReader {
     }
 
     fn document(&mut self, file: &Arc<str>, mut node: YamlNode) {
-        let exists = hooks::select_events(&mut node, self.options.chart.installed.is_some());
+        self.documents.push(serde_json::Value::from(&node));
+        let exists = hooks::select_events(&mut node, self.options.command);
         let report_error = |line, message: &str, help: &str| {
             let origin = Origin::new(file.clone(), line);
             self.notes.report_error(&origin, message, help);
@@ -522,6 +526,7 @@ impl ManifestReader {
             may_create_secrets: self.skipped.may_create_secrets
                 || self.objects.iter().any(unmodeled::permits_creating_secrets),
             references: self.references,
+            documents: self.documents.into(),
             unsupported: self.notes.unsupported.take(),
             exclude: self.options.exclude,
             installed,

@@ -1,4 +1,4 @@
-//! Helm hooks, and the order in which `helm install` and `helm upgrade` create the objects of a release (Helm,
+//! Helm hooks, and the order in which `helm install`, `upgrade` and `rollback` create the objects of a release (Helm,
 //! `pkg/action/hooks.go`).
 //!
 //! Helm runs the `pre-` hooks, creates or updates the other objects, and runs the `post-` hooks. As without
@@ -34,6 +34,31 @@ pub enum HookEvent {
     PostInstall,
     PreUpgrade,
     PostUpgrade,
+    PreRollback,
+    PostRollback,
+}
+
+/// The command that deploys a version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum HelmCommand {
+    #[default]
+    Install,
+    Upgrade,
+    /// It deploys the objects that the installation has rendered.
+    Rollback,
+}
+
+impl HelmCommand {
+    const ALL: [Self; 3] = [Self::Install, Self::Upgrade, Self::Rollback];
+
+    /// Returns the events before and after the objects that are not hooks.
+    fn events(self) -> [HookEvent; 2] {
+        match self {
+            Self::Install => [HookEvent::PreInstall, HookEvent::PostInstall],
+            Self::Upgrade => [HookEvent::PreUpgrade, HookEvent::PostUpgrade],
+            Self::Rollback => [HookEvent::PreRollback, HookEvent::PostRollback],
+        }
+    }
 }
 
 impl InstallStep {
@@ -48,17 +73,17 @@ impl InstallStep {
 }
 
 impl HookEvent {
-    const INSTALL: [Self; 2] = [Self::PreInstall, Self::PostInstall];
-    const UPGRADE: [Self; 2] = [Self::PreUpgrade, Self::PostUpgrade];
-
     /// Returns the first event of a hook whose events have been [selected](select_events).
     pub(crate) fn of(object: &YamlNode) -> Option<Self> {
-        Self::INSTALL.into_iter().chain(Self::UPGRADE).find(|event| event.is_listed(object))
+        HelmCommand::ALL
+            .into_iter()
+            .flat_map(HelmCommand::events)
+            .find(|event| event.is_listed(object))
     }
 
     /// Returns true if the event precedes the objects that are not hooks.
     pub(crate) fn is_early(self) -> bool {
-        matches!(self, Self::PreInstall | Self::PreUpgrade)
+        matches!(self, Self::PreInstall | Self::PreUpgrade | Self::PreRollback)
     }
 
     fn is_listed(self, object: &YamlNode) -> bool {
@@ -79,20 +104,23 @@ impl fmt::Display for HookEvent {
             Self::PostInstall => "post-install",
             Self::PreUpgrade => "pre-upgrade",
             Self::PostUpgrade => "post-upgrade",
+            Self::PreRollback => "pre-rollback",
+            Self::PostRollback => "post-rollback",
         })
     }
 }
 
-/// Reduces the events of a hook to those of an installation or of an upgrade. Returns false if the object then does not
-/// exist, such as a test. An object that remains from the installation is not a hook in an upgrade.
-pub(crate) fn select_events(object: &mut YamlNode, is_upgrade: bool) -> bool {
-    let listed =
-        |events: [HookEvent; 2]| events.into_iter().filter(|it| it.is_listed(object)).join(",");
-    let events = listed(if is_upgrade { HookEvent::UPGRADE } else { HookEvent::INSTALL });
+/// Reduces the events of a hook to those of a command. Returns false if the object then does not exist, such as a
+/// test. An object that remains from the installation is not a hook in a later command.
+pub(crate) fn select_events(object: &mut YamlNode, command: HelmCommand) -> bool {
+    let listed = |command: HelmCommand| {
+        command.events().into_iter().filter(|it| it.is_listed(object)).join(",")
+    };
+    let events = listed(command);
     let runs_to_completion =
         matches!(object.get("kind").and_then(YamlNode::text), Some("Job" | "Pod"));
     let remains =
-        !listed(HookEvent::INSTALL).is_empty() && !runs_to_completion && !is_temporary(object);
+        !listed(HelmCommand::Install).is_empty() && !runs_to_completion && !is_temporary(object);
 
     let path = ["metadata", "annotations", EVENTS];
     let Some(annotation) = path.into_iter().try_fold(object, source::child_mut) else {
@@ -105,7 +133,8 @@ pub(crate) fn select_events(object: &mut YamlNode, is_upgrade: bool) -> bool {
 
 /// Returns true for a hook that has no upgrade event.
 pub(crate) fn is_skipped_by_upgrade(object: &YamlNode) -> bool {
-    HookEvent::of(object).is_some() && !HookEvent::UPGRADE.iter().any(|it| it.is_listed(object))
+    HookEvent::of(object).is_some()
+        && !HelmCommand::Upgrade.events().iter().any(|it| it.is_listed(object))
 }
 
 /// Returns true for a hook that is deleted when all hooks of its event have succeeded.
@@ -131,9 +160,9 @@ pub(crate) fn install_steps(objects: &[Arc<SourceObject>]) -> Vec<InstallStep> {
         };
         let resources = release.clone().filter(|it| HookEvent::of(&it.node).is_none());
 
-        steps.extend([HookEvent::PreInstall, HookEvent::PreUpgrade].into_iter().flat_map(run));
+        steps.extend(HelmCommand::ALL.into_iter().flat_map(|it| run(it.events()[0])));
         steps.push(InstallStep::Create(resources.cloned().collect()));
-        steps.extend([HookEvent::PostInstall, HookEvent::PostUpgrade].into_iter().flat_map(run));
+        steps.extend(HelmCommand::ALL.into_iter().flat_map(|it| run(it.events()[1])));
     }
     steps
 }

@@ -22,6 +22,8 @@ const DEPTH_MAX: u8 = 3;
 #[derive(Clone, Debug, Default)]
 pub struct ManifestOptions {
     pub chart: ChartOptions,
+    /// Selects the hooks.
+    pub command: crate::HelmCommand,
     /// Objects to leave out, as `KIND/NAME` or `KIND/*`, and the names of workloads that the caller
     /// removes from the plan.
     pub exclude: Vec<String>,

@@ -66,7 +66,7 @@ test_main!();
 pub use control::{FilteredFlow, Kube, PodPhase, PodStatus, PolicyDenial, PolicyFilter};
 pub use documents::{ParsedManifests, read, read_text, read_with};
 pub use helm::{ChartOptions, InstalledObjects};
-pub use hooks::{HookEvent, InstallStep};
+pub use hooks::{HelmCommand, HookEvent, InstallStep};
 pub use input::{ManifestOptions, find_systems, represents_directory};
 pub use parameters::ClusterParameters;
 pub use plan::KubePlan;

@@ -54,6 +54,8 @@ pub struct KubePlan {
     pub has_api_server: bool,
     /// The objects to apply when running on a real cluster.
     pub objects: Vec<Arc<SourceObject>>,
+    /// All objects as they were read, including the hooks of other commands and what is not simulated.
+    pub documents: Arc<[serde_json::Value]>,
     /// How the objects of Helm releases with hooks are created. All other objects exist before the first step.
     pub install_steps: Vec<InstallStep>,
     /// Fields that are accepted but ignored in simulation.
@@ -93,6 +95,8 @@ pub struct WorkloadPlan {
     pub name: String,
     pub origin: Origin,
     pub replicas: u32,
+    /// The manifest's `replicas`, which an update sets even if it is outside the limits of an autoscaler.
+    pub declared_replicas: Option<u32>,
     /// The limits of the workload's HorizontalPodAutoscaler, if it has one.
     pub autoscaler: Option<ReplicaLimits>,
     pub template: Arc<PodTemplate>,
@@ -104,6 +108,16 @@ impl WorkloadPlan {
     /// Returns true for the generated ingress controller, which is not in the user's manifests.
     pub fn is_generated(&self) -> bool {
         &*self.origin.file == super::ingress::FILE
+    }
+
+    /// Returns true if `kubectl rollout restart` replaces its pods.
+    pub fn is_restartable(&self) -> bool {
+        match &self.kind {
+            WorkloadKind::Deployment(_) => true,
+            WorkloadKind::StatefulSet(set) => !set.on_delete,
+            WorkloadKind::DaemonSet(set) => set.rolling.is_some(),
+            WorkloadKind::Job(_) | WorkloadKind::CronJob(_) | WorkloadKind::Pod => false,
+        }
     }
 
     /// Returns true if `other` is another version of this workload.

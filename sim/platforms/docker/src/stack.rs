@@ -214,6 +214,9 @@ impl ComposeStack {
         if has_versions {
             versions::reuse_unchanged_sources(&mut root, plans);
         }
+        if scenario.is_redeploy() {
+            versions::label_revisions(&mut root, plan);
+        }
         self.adapt(&mut root, plan, owner, &permissions.external)?;
         if let Some(policy) = permissions.pull {
             for (_, service) in entries(&mut root, "services") {

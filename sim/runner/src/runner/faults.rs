@@ -3,6 +3,7 @@
 mod absent;
 mod coverage;
 mod damage;
+mod deployment;
 mod failpoint;
 mod inject;
 mod restore;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use futures::future::{FutureExt, ready};
 use squall_check::verdict::Check;
 use squall_container::hosts::HostId;
-use squall_fault::{Deployment, Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
+use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
 use squall_host::Mutex;
 use squall_record::{
     Event, Invariant, Name, Property, PropertyExample, PropertyKind, TimedEvent, micros, pod_name,
@@ -44,9 +45,6 @@ const NO_POWER: &str = "the host is powered off; use `power_on` first";
 
 /// The host name under which link faults are recorded.
 const NETWORK: &str = "network";
-
-/// The host name under which a deployment of several services is recorded.
-const SYSTEM: &str = "system";
 
 /// An asynchronous step: its description and its future.
 pub(super) type RunningStep = (String, SystemFuture);
@@ -563,30 +561,6 @@ impl<'a> FaultInjector<'a> {
         }
         self.record_event(service, Fault::Scale(replicas).into());
         (what, self.runner.system.scale(service, replicas))
-    }
-
-    /// Records a deployment for the services that it may change. The control plane decides which it does.
-    fn deploy(&self, deployment: &Deployment, services: &[Located<String>]) -> RunningStep {
-        let services = Vec::from_iter(services.iter().map(|it| it.value.clone()));
-        let changed = Vec::from_iter(self.runner.outline.changed.iter().cloned());
-        let targets = if services.is_empty() { &changed } else { &services };
-        let host = match &targets[..] {
-            [service] => service,
-            _ => SYSTEM,
-        };
-
-        let what = match &deployment.image {
-            Some(image) => format!("set image {host} {image}"),
-            None => format!("apply {}", deployment.version.as_deref().unwrap_or_default())
-                .trim_end()
-                .to_owned(),
-        };
-        self.track_match(&what);
-        self.runner.journal.record(TimedEvent {
-            targets: self.target_names(targets.iter().map(String::as_str)),
-            ..self.new_event(host, Fault::from(deployment.clone()).into())
-        });
-        (what, self.runner.system.deploy(deployment, services))
     }
 
     fn kubectl(&mut self, verb: &KubectlVerb, target: &str) -> RunningStep {

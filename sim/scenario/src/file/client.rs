@@ -538,6 +538,7 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         [FlowStep::Request(request)]
             if request.capture.is_empty()
                 && request.auth.is_none()
+                && !request.assets
                 && request.paginate.is_none() =>
         {
             Some(&**request)

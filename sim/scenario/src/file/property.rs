@@ -54,7 +54,7 @@ pub enum PropertySchedule {
     Once,
 }
 
-/// The properties that every run checks. Set one to `false` to turn it off.
+/// The built-in checks that can be turned off or on.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct DefaultProperties {
@@ -69,11 +69,20 @@ pub struct DefaultProperties {
     pub nodes_serve: bool,
     /// Every workload, driver and `exec` step exits with its required status. Default: true.
     pub commands_succeed: bool,
+    /// Each request works during and after a deployment as well as it does when the first version is
+    /// redeployed. `--from` sets it. Default: false.
+    pub requests_keep_working: bool,
 }
 
 impl Default for DefaultProperties {
     fn default() -> Self {
-        Self { no_crash: true, no_oom_kill: true, nodes_serve: true, commands_succeed: true }
+        Self {
+            no_crash: true,
+            no_oom_kill: true,
+            nodes_serve: true,
+            commands_succeed: true,
+            requests_keep_working: false,
+        }
     }
 }
 

@@ -48,34 +48,6 @@ impl PlannedSystem {
     pub fn kubernetes(&self) -> Option<&kubernetes::KubePlan> {
         if let Self::Kubernetes(plan, _) = self { Some(plan) } else { None }
     }
-
-    /// Returns the services or workloads whose containers `other` adds, removes or replaces, if it is deployed over this version.
-    pub(super) fn changed_by(&self, other: &Self) -> BTreeSet<String> {
-        let versions = [self, other];
-        let services = versions.map(|it| {
-            let services = it.compose().into_iter().flat_map(|plan| &plan.services);
-            Vec::from_iter(services.map(|it| (&it.name, (it.revision, it.replicas.value))))
-        });
-        let workloads = versions.map(|it| {
-            let workloads = it.kubernetes().into_iter().flat_map(|plan| &plan.workloads);
-            Vec::from_iter(
-                workloads
-                    .filter(|it| !it.is_hook)
-                    .map(|it| (&it.name, (&it.template.source, it.replicas))),
-            )
-        });
-        differences(&services).chain(differences(&workloads)).cloned().collect()
-    }
-}
-
-/// Returns the names of the entries that only one of two lists has.
-fn differences<'a, T: PartialEq>(
-    [one, other]: &'a [Vec<(&'a String, T)>; 2],
-) -> impl Iterator<Item = &'a String> {
-    one.iter()
-        .chain(other)
-        .filter(|it| one.contains(it) != other.contains(it))
-        .map(|(name, _)| *name)
 }
 
 /// Plans all versions of the scenario's system. Returns `None` after reporting an error.
@@ -281,8 +253,11 @@ fn plan_kubernetes(
         let SystemManifests::Kubernetes(settings) = &version.system.manifests else { continue };
         let (paths, mut options) = manifest_options(settings, scenario, directory)?;
         options.images.clone_from(&version.images);
-        options.chart.installed =
-            manifests.last().filter(|_| version.is_upgrade).map(|it| it.installed.clone());
+        options.command = version.command;
+        options.chart.installed = manifests
+            .last()
+            .filter(|_| version.command == kubernetes::HelmCommand::Upgrade)
+            .map(|it| it.installed.clone());
         manifests.push(kubernetes::read_with(&paths, source, &options)?);
     }
     let references = Vec::from_iter(manifests.iter().flat_map(|it| it.references.clone()));
@@ -337,7 +312,7 @@ fn manifest_options(
             ..Default::default()
         },
         exclude: scenario.system.exclude.iter().map(|name| name.value.clone()).collect(),
-        images: Vec::new(),
+        ..Default::default()
     };
     Ok((paths, options))
 }
@@ -380,7 +355,9 @@ fn scale_workloads(
                     .help("use `exclude`, or `cluster: {nodes: N}` for a DaemonSet")
                     .into());
             }
-            Arc::make_mut(workload).replicas = replicas.value;
+            let workload = Arc::make_mut(workload);
+            (workload.replicas, workload.declared_replicas) =
+                (replicas.value, Some(replicas.value));
         }
     }
     let is_excluded = |name: &str| system.exclude.iter().any(|excluded| excluded.value == name);
@@ -397,7 +374,7 @@ fn scale_workloads(
     Ok(())
 }
 
-/// Returns an error for each name in `scale`, `startup`, `computation` or `exclude` that is not in
+/// Returns an error for each name in `scale`, `startup`, `computation`, `exclude` or `restart` that is not in
 /// the manifests.
 fn unknown(scenario: &Scenario, names: &[String], terms: ManifestTerms) -> Vec<Diagnostic> {
     let ManifestTerms { unit, manifests, .. } = terms;
@@ -406,7 +383,14 @@ fn unknown(scenario: &Scenario, names: &[String], terms: ManifestTerms) -> Vec<D
     let excluded = system.exclude.iter().map(|name| (name.line, &name.value));
     let timed = system.startup.iter().map(|(name, time)| (time.line, name));
     let computing = system.computation.iter().map(|(name, all)| (all.line, name));
-    let named = scaled.chain(timed).chain(computing).chain(excluded);
+    let restarted = scenario.steps().flat_map(|step| {
+        step.action
+            .deployment()
+            .into_iter()
+            .flat_map(|it| &it.restart)
+            .map(|name| (step.line, name))
+    });
+    let named = scaled.chain(timed).chain(computing).chain(excluded).chain(restarted);
     let unknown = named.filter(|(_, name)| !names.contains(name));
     unknown
         .map(|(line, name)| {

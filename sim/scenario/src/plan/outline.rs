@@ -14,7 +14,7 @@ use squall_kubernetes::api_server::credentials::HOST_NAME;
 use squall_kubernetes::plan as kubernetes;
 use squall_record::{ContainerInfo, Implementation};
 
-use super::PlannedSystem;
+use super::{PlannedSystem, VersionChanges};
 use crate::members;
 
 #[derive(Clone, Debug, Default)]
@@ -23,6 +23,8 @@ pub struct SystemOutline {
     pub units: Vec<OutlineUnit>,
     /// The units whose containers a deployment of the scenario adds, removes or replaces, apart from hooks.
     pub changed: BTreeSet<String>,
+    /// One entry for each of [`ScenarioPlan::versions`](super::ScenarioPlan::versions).
+    pub versions: Vec<VersionChanges>,
     /// The pods or containers that only some versions have.
     pub transient_pods: BTreeSet<String>,
     pub nodes: Vec<String>,
@@ -121,7 +123,9 @@ impl SystemOutline {
         for version in later {
             let other = version.outline();
             all.transient_pods.extend(first_pods.symmetric_difference(&pods(&other)).cloned());
-            all.changed.extend(first.changed_by(version));
+            let changes = VersionChanges::new(first, version);
+            all.changed.extend(changes.units.iter().cloned());
+            all.versions.push(changes);
             for unit in &mut all.units {
                 let programs = other.unit(&unit.name).map(|it| it.programs.clone());
                 add(&mut unit.programs, programs.unwrap_or_default(), |it| it);
@@ -220,6 +224,7 @@ impl SystemOutline {
         Self {
             units: with_peers(units, &pairs),
             changed: BTreeSet::new(),
+            versions: Vec::new(),
             transient_pods: BTreeSet::new(),
             nodes: Vec::new(),
             api_server: None,
@@ -276,6 +281,7 @@ impl SystemOutline {
         Self {
             units: with_peers(units, &pairs),
             changed: BTreeSet::new(),
+            versions: Vec::new(),
             transient_pods: BTreeSet::new(),
             nodes: nodes.to_vec(),
             api_server: plan.has_api_server.then_some(HOST_NAME),

@@ -6,11 +6,11 @@ use std::time::Duration;
 use squall_check::verdict::{ClientRules, Control, Rules};
 use squall_container::SKIPPED;
 
-use super::{OutlineUnit, ScenarioPlan, SystemOutline};
+use super::{OutlineUnit, PlannedSystem, ScenarioPlan, SystemOutline};
 use crate::file::client::{FlowRequest, StatusRange};
 use crate::file::load::last_paces;
 use crate::file::{
-    LoadChange, Located, PhaseLength, RequestPace, Scenario, ScenarioPhase, StepAction,
+    Fault, LoadChange, Located, PhaseLength, RequestPace, Scenario, ScenarioPhase, StepAction,
 };
 use crate::timeline::Timeline;
 
@@ -22,7 +22,9 @@ impl Scenario {
                 |status: &u16| StatusRange::any_contains(&client.ignore_status, *status);
             ClientRules {
                 name: client.name.value.clone(),
+                entry_point: client.requests().last().map(|it| it.url.origin()).unwrap_or_default(),
                 has_load: pace.is_some(),
+                checks_effects: client.effects.is_some(),
                 ignored_statuses: (100..600).filter(is_ignored).collect(),
             }
         });
@@ -32,6 +34,7 @@ impl Scenario {
             jobs: outline.units.iter().filter(|it| it.is_job).map(|it| it.name.clone()).collect(),
             no_crash: self.default_properties.no_crash,
             no_oom_kill: self.default_properties.no_oom_kill,
+            requests_keep_working: self.default_properties.requests_keep_working,
             clients: clients.collect(),
             negative_control: self
                 .negative_control
@@ -42,6 +45,15 @@ impl Scenario {
             lacks_workload: self.is_starter && !self.has_own_checks() && !self.provides_sdk(),
             lists_passes: self.provides_sdk(),
         }
+    }
+
+    pub fn has_deployment(&self) -> bool {
+        self.steps().any(|it| it.action.deployment().is_some())
+    }
+
+    /// Returns true for the scenario of [`Control::Redeploy`].
+    pub fn is_redeploy(&self) -> bool {
+        self.control == Some(Control::Redeploy)
     }
 
     /// Turns off the load of all phases, and adds `count` sequential iterations of each client that adds elements to a
@@ -103,13 +115,46 @@ impl ScenarioPlan {
         if let Control::Writes { count } = control {
             scenario.replace_load_with_writes(count);
         }
-        scenario.phases.retain(|phase| !phase.is_experiment || phase.has_checks());
-        scenario.remove_faults();
+        let mut versions = self.versions.clone();
+        if control == Control::Redeploy {
+            versions = self.replace_deployments(&mut scenario);
+        } else {
+            scenario.phases.retain(|phase| !phase.is_experiment || phase.has_checks());
+            scenario.remove_faults();
+        }
         let stopped = self.rules().negative_control.into_iter();
         scenario.negative_control = Some(stopped.map(Into::into).collect());
         // These keys belong to one seed, and a control has its own.
         (scenario.seed, scenario.system.preemptions) = (None, None);
-        Self { branch: None, ..self.with_reduced_scenario(scenario) }
+        Self { branch: None, versions, ..self.with_reduced_scenario(scenario) }
+    }
+
+    /// Removes the other faults, and makes each deployment replace its containers with those of the first version.
+    /// Returns the versions to deploy. On Kubernetes, the runner only restarts the workloads.
+    fn replace_deployments(&self, scenario: &mut Scenario) -> Arc<[PlannedSystem]> {
+        let phases = scenario.phases.clone();
+        scenario.remove_faults();
+        for (phase, original) in scenario.phases.iter_mut().zip(phases) {
+            for mut step in original.steps.into_iter().filter(|it| it.when.is_none()) {
+                let StepAction::Fault(Fault::Deploy(deployment), only) = &mut step.action else {
+                    continue;
+                };
+                let only = only.names();
+                let replaced = self.cluster.workloads().filter(|it| {
+                    let is_selected =
+                        only.is_empty() || only.iter().any(|name| name.value == it.name);
+                    it.is_restartable() && is_selected && self.outline.changed.contains(&it.name)
+                });
+                deployment.restart.extend(replaced.map(|it| it.name.clone()));
+                phase.steps.push(step);
+            }
+        }
+
+        if self.cluster.compose().is_none() {
+            return self.versions.clone();
+        }
+        let numbered = (1..).zip(&self.outline.versions);
+        numbered.map(|(number, it)| self.cluster.with_revision(&it.units, number)).collect()
     }
 
     /// Returns the plan of a scenario that has the same system, and no further steps or clients.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use squall_compose::DEFAULT_FILE_NAMES;
 use squall_container::{FileSource, ProjectBoundary};
 use squall_fault::{CURRENT_VERSION, Deployment, Fault};
+use squall_kubernetes::HelmCommand;
 use squall_yaml::{FileProblems, InvalidValue};
 
 use super::checkout::Checkout;
@@ -18,12 +19,12 @@ pub(super) struct SystemVersion {
     pub(super) system: SystemSpec,
     /// The images that `set_image` steps have set, each with its service or workload.
     pub(super) images: Vec<(String, String)>,
-    pub(super) is_upgrade: bool,
+    pub(super) command: HelmCommand,
 }
 
 impl SystemVersion {
     fn upgrade(system: SystemSpec) -> Self {
-        Self { system, images: Vec::new(), is_upgrade: true }
+        Self { system, images: Vec::new(), command: HelmCommand::Upgrade }
     }
 }
 
@@ -65,7 +66,7 @@ impl SystemVersions {
         let first = SystemVersion {
             system: initial.clone().unwrap_or_else(|| scenario.system.clone()),
             images: Vec::new(),
-            is_upgrade: false,
+            command: HelmCommand::Install,
         };
 
         let mut deployed = Vec::new();
@@ -93,6 +94,9 @@ impl SystemVersions {
                     let has_changed = current.system != first.system || !current.images.is_empty();
                     deployment.is_rollback = has_changed && system == first.system;
                     current = SystemVersion::upgrade(system);
+                    if deployment.is_rollback {
+                        current.command = HelmCommand::Rollback;
+                    }
                 }
 
                 deployment.index =
@@ -160,11 +164,15 @@ impl VersionResolver<'_> {
         let located = |paths: &[String]| {
             Vec::from_iter(paths.iter().map(|it| Located { line, value: it.clone() }))
         };
-        let Deployment { files, environment, values, set, .. } = deployment;
+        let Deployment { files, environment, values, set, restart, .. } = deployment;
         let mut system = self.system.clone();
 
         let paths = match &mut system.manifests {
-            SystemManifests::Compose(paths) if values.is_empty() && set.is_empty() => paths,
+            SystemManifests::Compose(paths)
+                if values.is_empty() && set.is_empty() && restart.is_empty() =>
+            {
+                paths
+            }
             SystemManifests::Kubernetes(manifests) if environment.is_empty() => {
                 manifests.helm.values.extend(located(values));
                 manifests.helm.set.extend(set.clone());
@@ -172,7 +180,7 @@ impl VersionResolver<'_> {
             }
             _ => {
                 return Err(InvalidValue::new(
-                    "`environment` requires Compose, and `helm` requires Kubernetes",
+                    "`environment` requires Compose, and `helm` and `restart` require Kubernetes",
                     "remove the key",
                 ));
             }

@@ -74,6 +74,7 @@ invariants:
   - recovers: {within: 5s}
   - balanced-after-recovery: {tolerance: 20%}
   - finishes: {id: job, field: state, value: sent, within: 7s}
+  - keeps-fields: {id: name, fields: {price: 25}}
   - queue: {ordered: true}
   - bank: {non_negative: true}
 recovery: {quiet: 3s, within: 9s}
@@ -141,6 +142,12 @@ fn valid_scenario_file_is_parsed_into_the_values_it_specifies() {
                 value: "sent".to_owned(),
                 within: Duration::from_secs(7).into(),
                 ..FinishesInvariant::default()
+            }
+            .into(),
+            squall_check::KeepsFieldsInvariant {
+                id: "name".to_owned(),
+                fields: [("price".to_owned(), "25".to_owned())].into(),
+                ..Default::default()
             }
             .into(),
             QueueInvariant { ordered: true, ..QueueInvariant::default() }.into(),

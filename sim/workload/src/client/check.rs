@@ -116,7 +116,7 @@ fn check_status(
     let status = exchange.response.status().as_u16();
     let is_accepted = match status {
         _ if !expect.status.is_empty() => StatusRange::any_contains(&expect.status, status),
-        200..=299 | 304 => true,
+        101 | 200..=299 | 304 => true,
         _ => location.is_some() && expect.url.is_some() && !exchange.is_redirect_loop(),
     };
     match location {

@@ -1,6 +1,7 @@
 //! Runs one iteration of a client's flow, and records its requests and operations.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -9,12 +10,13 @@ use squall_record::{
     Access, Failure, HttpExchange, HttpResult, Name, Operation, Outcome, PropertyExample,
 };
 use squall_scenario::file::client::{
-    FlowRequest, FlowStep, OperationValue, Pagination, StatusRange,
+    FlowRequest, FlowStep, OperationValue, Pagination, ResponseCheck, StatusRange,
 };
 use squall_scenario::file::generate::{ID_VARIABLE, USER_VARIABLE};
 use squall_scenario::file::{HttpUrl, ScenarioClient};
 use tokio::time::{Instant, sleep_until};
 
+use crate::client::assets::{Asset, find_assets};
 use crate::client::call::{CallFailure, RequestSender};
 use crate::client::check::{Accepted, check};
 use crate::client::cookies::CookieJar;
@@ -23,7 +25,7 @@ use crate::client::generate::VariableGenerator;
 use crate::client::pagination::PageReader;
 use crate::client::results::StepViolation;
 use crate::client::session::{ClientSessions, Session};
-use crate::client::template::{Scope, Variables};
+use crate::client::template::{RequestDraft, Scope, Variables};
 use crate::client::{capture, redirect};
 use crate::recorder::{ExtractedValues, Recorder, Ticket};
 
@@ -45,6 +47,8 @@ pub(super) struct FlowRunner {
     recorder: Recorder,
     /// Whether requests differ from each other, so that the record stores their text.
     records_requests: bool,
+    /// The number of pages whose assets have been requested.
+    page_count: AtomicUsize,
     /// The cookies and captures for `share_login`. Locked while the first user logs in.
     shared_login: tokio::sync::Mutex<Option<(CookieJar, Variables)>>,
 }
@@ -65,6 +69,8 @@ pub(super) struct Attempt {
     pub(super) body: Bytes,
     /// The target of a redirect that was not followed.
     pub(super) location: Option<HttpUrl>,
+    /// The asset to request next, if the step has `assets`.
+    asset: Option<Box<(Asset, RequestDraft)>>,
 }
 
 impl FlowRunner {
@@ -81,6 +87,7 @@ impl FlowRunner {
             sender: RequestSender::new(host, client.clone()),
             patterns: Patterns::new(&client),
             records_requests: client.has_placeholders() || client.requests().count() > 1,
+            page_count: AtomicUsize::new(0),
             shared_login: Default::default(),
             client,
             shutdown,
@@ -237,10 +244,36 @@ impl FlowRunner {
 
             if is_last {
                 session.login.take_if(|_| attempt.needs_login);
+                if let Some(next) = attempt.asset {
+                    self.request_asset(&request.name(), *next, &mut session.cookies).await;
+                }
                 return attempt.accepted.ok().map(|accepted| accepted.captured);
             }
             retries += 1;
         }
+    }
+
+    /// Records the request of a script or a stylesheet of `page`. Its result does not end the iteration.
+    async fn request_asset(
+        &self,
+        page: &str,
+        (asset, draft): (Asset, RequestDraft),
+        cookies: &mut CookieJar,
+    ) {
+        let ticket = self.recorder.record_sent(&self.name, Some(asset.url.path.as_str().into()));
+        self.recorder.update(ticket, |record| record.step = Some(asset.name(page).into()));
+
+        let (result, text) = match self.sender.call(draft, &ResponseCheck::default(), cookies).await
+        {
+            Ok(exchange) => match asset.mismatch(&exchange.response) {
+                Some(text) => (HttpResult::Failure(Failure::Unexpected), text),
+                None => (HttpResult::Status(exchange.response.status().as_u16()), asset.url.path),
+            },
+            Err(call) => (HttpResult::Failure(call.failure), call.detail.unwrap_or_default()),
+        };
+        let values =
+            ExtractedValues { start: example(text.as_bytes()), ..ExtractedValues::default() };
+        self.recorder.record_outcome(ticket, result, &values);
     }
 
     /// Requests each page, and attaches the operation to the last request. Returns the values that
@@ -416,7 +449,13 @@ impl FlowRunner {
         let wrong_body = is_violation.then(|| String::from_utf8_lossy(&example(body)).into_owned());
         let body = body.clone();
         let location = redirect::location(&exchange.last.url, &exchange.response);
+        let asset = (request.assets && accepted.is_ok()).then(|| {
+            let all = find_assets(&exchange.last.url, &exchange.response);
+            let index = self.page_count.fetch_add(1, Ordering::Relaxed).checked_rem(all.len())?;
+            Some(Box::new((all[index].clone(), all[index].request(&exchange.last))))
+        });
         Attempt {
+            asset: asset.flatten(),
             result,
             effect,
             values,
@@ -560,6 +599,7 @@ impl Attempt {
             wrong_body: None,
             body: Bytes::new(),
             location: None,
+            asset: None,
         }
     }
 }

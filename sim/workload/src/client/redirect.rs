@@ -52,7 +52,7 @@ fn is_same_server(from: &HttpUrl, to: &HttpUrl) -> bool {
 }
 
 /// Resolves a URI reference against a base URL (RFC 3986, 5.2).
-fn resolve(base: &HttpUrl, reference: &str) -> Option<HttpUrl> {
+pub(super) fn resolve(base: &HttpUrl, reference: &str) -> Option<HttpUrl> {
     let reference = encode_url(reference.split('#').next()?.trim());
     let origin = base.origin();
     let path = base.path_only();

@@ -44,8 +44,8 @@ pub enum UserAction {
 pub struct ActionResult {
     pub has_succeeded: bool,
     pub replies: Vec<WriteReply>,
-    /// The body of the last write, or null.
-    pub body: Value,
+    /// The body of each write, or null.
+    pub bodies: Vec<Value>,
     pub snapshot: Snapshot,
 }
 
@@ -291,7 +291,7 @@ impl Sender<'_> {
         sent.as_object_mut()
             .into_iter()
             .for_each(|it| it.retain(|name, _| !is_credential_name(name)));
-        self.state.result.body = sent;
+        self.state.result.bodies.push(sent);
 
         if is_denied(&attempt) {
             self.state.session.login = None;

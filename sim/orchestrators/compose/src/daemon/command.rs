@@ -331,7 +331,7 @@ impl ComposeSupervisor {
             self.freeze(host, false)?;
         }
         if self.until_down(host, grace).await.is_err() {
-            self.record_note(host, "docker stop: grace period expired, sending SIGKILL");
+            self.manager.note(host, Event::GraceExpired);
             self.publish_action(host, "kill");
             // Calling `kill` would discard a start requested in the meantime.
             self.manager.signal(host, HostSignal::Kill);

@@ -17,14 +17,14 @@ use crate::plan::{KubeService, ServiceAddress, WorkloadKind, WorkloadPlan};
 /// When an update of a workload sets its replica count.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReplicaUpdate {
-    /// Always, unless it has an autoscaler.
+    /// Whenever this manifest or the previous one has a count, even with an autoscaler.
     Always,
     /// Only if the count in the manifest has changed.
     IfChanged,
 }
 
 impl Kube {
-    /// `kubectl apply --prune` or `helm upgrade` with the objects of `plan`, which must be a result of the same
+    /// `kubectl apply --prune`, `helm upgrade` or `helm rollback` with the objects of `plan`, which must be a result of the same
     /// [`plan_versions`](crate::plan::plan_versions) as the first plan. If `only` names workloads, it updates nothing
     /// else. Waits for hooks, but not for rollouts.
     ///
@@ -160,13 +160,19 @@ impl KubeState {
 
     fn update_workload(&mut self, at: usize, workload: &Arc<WorkloadPlan>, update: ReplicaUpdate) {
         let owner = &mut self.owners[at];
+        let exists = owner.exists();
         if std::mem::take(&mut owner.is_deleted) {
             owner.job = JobState::new(workload.name.clone(), None);
             owner.revisions.iter_mut().for_each(|revision| revision.size = 0);
         }
-        let is_reset = update == ReplicaUpdate::Always && workload.autoscaler.is_none();
-        if is_reset || owner.workload.replicas != workload.replicas {
-            owner.replicas = workload.replicas;
+        // A count that a manifest no longer has returns to the default.
+        let declared = workload.declared_replicas.or(owner.workload.declared_replicas.map(|_| 1));
+        match declared.filter(|_| exists && update == ReplicaUpdate::Always) {
+            Some(replicas) => owner.replicas = replicas,
+            None if !exists || owner.workload.replicas != workload.replicas => {
+                owner.replicas = workload.replicas
+            }
+            None => {}
         }
         owner.workload = workload.clone();
         owner.revise(owner.revision().restarted);

@@ -87,7 +87,7 @@ impl ControlPlane {
         let status = match select(&mut exit, pin!(expired)).await {
             Either::Left((exit, _)) => exit.status(),
             Either::Right(_) => {
-                self.note(id, "Killing: the grace period expired, SIGKILL");
+                self.manager.note(host, squall_record::Event::GraceExpired);
                 self.manager.signal(host, HostSignal::Kill);
                 exit.await.status()
             }

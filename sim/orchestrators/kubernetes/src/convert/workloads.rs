@@ -36,11 +36,13 @@ pub(super) fn workload(
     // Other checks would report the ports of a container that failed to convert as missing.
     let container_count = pods.spec.as_ref().map(|spec| spec.containers.len());
     let template = template.filter(|it| Some(it.containers.len()) == container_count)?;
+    let declared = object.node.get("spec").and_then(|it| it.get("replicas"));
     Some(WorkloadPlan {
         namespace: object.namespace.clone(),
         name: object.name.clone(),
         origin: object.origin(),
         replicas,
+        declared_replicas: declared.and_then(|it| it.text()).map(|_| replicas),
         autoscaler: None,
         template: Arc::new(template),
         is_hook: HookEvent::of(&object.node).is_some(),

@@ -105,19 +105,32 @@ fn unsupported_change(old: &WorkloadPlan, new: &WorkloadPlan) -> Option<Diagnost
     Some(Diagnostic::at(new.origin.clone(), message).help("make this change in both versions"))
 }
 
+impl KubePlan {
+    /// Returns the kind and name of a ConfigMap or Secret that a workload of `next` needs, and that `next` changes.
+    pub fn changed_source<'w>(
+        &self,
+        next: &Self,
+        workload: &'w WorkloadPlan,
+    ) -> Option<&'w (&'static str, String)> {
+        let contents = |plan: &Self, (kind, name): &(&str, String)| {
+            let object = plan.objects.iter().find(|it| it.is(kind, &workload.namespace, name))?;
+            Some(
+                ["data", "binaryData", "stringData"]
+                    .map(|key| object.node.get(key).map(Value::from)),
+            )
+        };
+        let mut required = workload.template.required_objects.iter();
+        required.find(|object| contents(self, object) != contents(next, object))
+    }
+}
+
 /// Describes a change of a workload whose effect a user may not expect.
 fn warning(
     [installed, plan]: [&KubePlan; 2],
     old: &WorkloadPlan,
     new: &WorkloadPlan,
 ) -> Option<Diagnostic> {
-    let contents = |plan: &KubePlan, (kind, name): &(&str, String)| {
-        let object = plan.objects.iter().find(|it| it.is(kind, &new.namespace, name))?;
-        Some(["data", "stringData"].map(|key| object.node.get(key).map(Value::from)))
-    };
-    let mut required = new.template.required_objects.iter();
-    let changed = required.find(|object| contents(installed, object) != contents(plan, object));
-
+    let changed = installed.changed_source(plan, new);
     let (message, help) = match (&new.kind, old.template.source == new.template.source, changed) {
         _ if new.is_hook => return None,
         (WorkloadKind::Job(_), false, _) => (
@@ -125,8 +138,8 @@ fn warning(
             "delete it in your deployment too, give it a new name, or make it a Helm hook",
         ),
         (kind, true, Some((source, name))) if !kind.is_job() => (
-            format!("the {source} {name} changes, but the pod template does not, so no pod is replaced"),
-            "add a checksum of its contents as an annotation, or a `rollout_restart` step",
+            format!("the {source} {name} changes, but the pod template does not, so applying it replaces no pod"),
+            "add a checksum of its contents as an annotation, or restart the workload in your deployment",
         ),
         _ => return None,
     };

@@ -105,6 +105,15 @@ pub(super) fn reuse_unchanged_sources(root: &mut Value, plans: &[&ComposePlan]) 
     }
 }
 
+/// Makes Compose replace the containers whose revision changes, although their files are the same.
+pub(super) fn label_revisions(root: &mut Value, plan: &ComposePlan) {
+    for (name, service) in entries(root, "services") {
+        if let Some(planned) = plan.services.iter().find(|it| it.name == *name) {
+            set_label(service, "dev.squall.revision", planned.revision.to_string());
+        }
+    }
+}
+
 /// Updates the copies that a service mounts in both the `old` and the `new` Compose file.
 fn update_copies(copies: &BindCopies, old: &Value, new: &Value) -> Result<(), StackError> {
     for (name, service) in new["services"].as_object().into_iter().flatten() {

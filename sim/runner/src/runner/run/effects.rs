@@ -72,7 +72,7 @@ impl ScenarioRun<'_> {
         self.run_until(sleep(time)).await;
     }
 
-    /// Runs steps of the flow, and returns the result of the last. Fails if one whose values are needed does.
+    /// Runs steps of the flow, and returns the result of the last with the bodies of all. Fails if one whose values are needed does.
     async fn run_steps(
         &mut self,
         flow: &CheckedFlow<'_>,
@@ -80,6 +80,7 @@ impl ScenarioRun<'_> {
         steps: Range<usize>,
     ) -> Option<ActionResult> {
         let mut result = self.act(flow, UserAction::Run { item, steps: 0..0 }).await;
+        let mut bodies = Vec::new();
         for position in steps.filter(|it| flow.client.flow[*it].observation().is_none()) {
             let is_needed =
                 flow.client.flow[position].request().is_some_and(|it| !it.capture.is_empty());
@@ -96,8 +97,9 @@ impl ScenarioRun<'_> {
                 }
                 self.pause(SECOND * attempt as u32).await;
             }
+            bodies.append(&mut result.bodies);
         }
-        Some(result)
+        Some(ActionResult { bodies, ..result })
     }
 
     /// Sends all reads, until none has an error. After a fault, that may take as long as a recovery.

@@ -93,13 +93,15 @@ impl ScenarioRun<'_> {
         if has_ended && !self.kept.is_empty() && !self.has_failed(&rules) {
             self.read_kept_items().await;
         }
-        let has_passed = has_ended && !self.has_failed(&rules);
+        let record = self.record_so_far();
+        let has_passed =
+            has_ended && !self.has_failed(&rules) && !verdict::needs_redeploy(&rules, &record);
 
-        let record = RunRecord { origin: notes::origin(&runner.scenario), ..self.record_so_far() };
         let mut experiment = Experiment {
             name: phases[part.phases.start].name.value.clone(),
             verdict: if has_passed { Verdict::Passed } else { Verdict::Inconclusive },
             reason: self.faults.coverage.lock().reason_for_no_effect(from_us),
+            description: squall_effects::describe_differences(&self.effects),
             ..impact::measure(
                 &rules,
                 &record,
@@ -149,7 +151,8 @@ impl ScenarioRun<'_> {
     pub(super) fn record_so_far(&self) -> RunRecord {
         let requests = self.recorder.with_requests(|requests| requests.to_vec());
         let ended_us = Some(micros(self.runner.platform.now()));
-        RunRecord { requests, ended_us, ..self.runner.journal.timeline() }
+        let origin = notes::origin(&self.runner.scenario);
+        RunRecord { requests, ended_us, origin, ..self.runner.journal.timeline() }
     }
 }
 

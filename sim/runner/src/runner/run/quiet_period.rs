@@ -54,7 +54,9 @@ impl ScenarioRun<'_> {
                 self.run_load(Load::Full, recovery.quiet()).await;
                 true
             }
-            (None, _) if needs_quiet_period(rules, &runner.journal.timeline()) => {
+            (None | Some(Control::Redeploy), _)
+                if needs_quiet_period(rules, &runner.journal.timeline()) =>
+            {
                 self.wait_for_probes(rules, healed_us).await
                     || self.wait_until_quiet(rules, healed_us).await
             }

@@ -37,6 +37,8 @@ pub struct FlowRequest {
     /// The user name and password for HTTP basic authentication. Both may contain `${NAME}`.
     pub auth: Option<(String, String)>,
     pub paginate: Option<Pagination>,
+    /// Whether one of the scripts and stylesheets of the response is requested next.
+    pub assets: bool,
 }
 
 /// A request body whose strings may contain `${NAME}`.
@@ -87,6 +89,7 @@ impl FlowRequest {
             operation: None,
             auth: None,
             paginate: None,
+            assets: false,
         }
     }
 }
@@ -146,6 +149,10 @@ pub(super) struct RawRequest {
     /// Repeats the request for each page, without retries, and records all pages as one
     /// `operation`: `{page: page}`. Default: one request.
     pub(super) paginate: Option<RawPagination>,
+    /// After each HTML response, requests one of its scripts and stylesheets with the same origin, in turn.
+    /// Another content type is an unexpected response. Default: false.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) assets: bool,
 }
 
 /// Credentials for HTTP basic authentication.
@@ -233,7 +240,18 @@ impl RawRequest {
         problems.check(line, check_pagination(paginate.as_ref(), operation.as_ref()));
 
         let url = Located { line, value: url? };
-        Some(FlowRequest { method, url, headers, body, capture, expect, operation, auth, paginate })
+        Some(FlowRequest {
+            method,
+            url,
+            headers,
+            body,
+            capture,
+            expect,
+            operation,
+            auth,
+            paginate,
+            assets: self.assets,
+        })
     }
 
     /// Returns the strings that may contain `${NAME}`. `captured` lists the variables that earlier
@@ -281,6 +299,7 @@ impl From<&FlowRequest> for RawRequest {
             auth: (request.auth.clone())
                 .map(|(user, pass)| RawBasicAuth { user: user.into(), pass: pass.into() }),
             paginate: request.paginate.as_ref().map(RawPagination::from),
+            assets: request.assets,
             ..Self::default()
         };
         match &request.body {

@@ -29,6 +29,8 @@ pub(in crate::file) struct RawApply {
     helm: RawValues,
     /// Deploy only these services or workloads, without their dependencies or hooks. Default: the whole system.
     services: Option<RawNames>,
+    /// Then restart these workloads, as `kubectl rollout restart` does. Kubernetes only. Default: none.
+    restart: Option<RawNames>,
 }
 
 /// Further values of the charts.
@@ -54,6 +56,7 @@ pub(super) fn apply(raw: Either<VersionName, RawApply>) -> StepAction {
         environment: raw.environment,
         values: raw.helm.values.map(RawNames::texts).unwrap_or_default(),
         set: raw.helm.set,
+        restart: raw.restart.map(RawNames::texts).unwrap_or_default(),
         ..Deployment::default()
     };
     StepAction::on_hosts(deployment, all(raw.services))
@@ -89,6 +92,7 @@ pub(super) fn to_raw(deployment: &Deployment, names: Vec<Located<String>>) -> Ra
             set: deployment.set.clone(),
         },
         services: NonEmptyList::new(names),
+        restart: NonEmptyList::new(located(&deployment.restart)),
     };
     RawAction::Apply(match deployment.version.clone().map(VersionName) {
         Some(version) if is_default(&raw) => Either::Left(version),

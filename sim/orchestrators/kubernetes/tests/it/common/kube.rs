@@ -120,6 +120,7 @@ pub(crate) fn workload(
         name: name.to_owned(),
         origin: Origin::new("app.yaml", 1),
         replicas,
+        declared_replicas: Some(replicas),
         autoscaler: None,
         is_hook: false,
         template: Arc::new(template),

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use squall_effects::Snapshot;
+use serde_json::Value;
+use squall_effects::{Snapshot, split_by_sent};
 use squall_record::WriteRule;
 use squall_record::trial::{KeptItems, ReadChange, ReadPlace};
 use squall_scenario::file::client::WriteKind;
@@ -18,17 +19,16 @@ pub(in crate::runner::run) struct Kept<'a> {
     flow: CheckedFlow<'a>,
     /// The reads before the items were created, and after each stage.
     history: Vec<Snapshot>,
+    /// The bodies of the writes.
+    sent: Vec<Value>,
     since: Instant,
 }
 
 impl<'a> ScenarioRun<'a> {
     /// Creates the items, if `phases` have a fault that must not change them.
     pub(in crate::runner::run) async fn keep_items(&mut self, phases: &[ScenarioPhase]) {
-        // Another version may return other fields.
-        let may_change = self.runner.scenario.steps().any(|it| {
-            it.action.deployment().is_some()
-                || it.action.fault().is_some_and(Fault::can_corrupt_data)
-        });
+        let mut faults = self.runner.scenario.steps().filter_map(|it| it.action.fault());
+        let may_change = faults.any(Fault::can_corrupt_data);
         let has_fault = phases.iter().flat_map(|it| &it.steps).any(|it| it.action.is_fault());
         if may_change || !has_fault || !self.kept.is_empty() {
             return;
@@ -64,23 +64,20 @@ impl<'a> ScenarioRun<'a> {
             BTreeSet::from_iter(self.effects.kept.iter().flat_map(|it| it.control.clone()));
         let deadline = Instant::now() + kept.flow.lag;
         let mut delay = SECOND;
-        let (changes, last_read) = loop {
-            let (changes, last_read) = self.changes_to(kept).await?;
-            if changes.iter().all(|it| control.contains(&it.place)) || Instant::now() >= deadline {
-                break (changes, last_read);
+        let items = loop {
+            let items = self.read_changes(kept).await?;
+            if items.changes.iter().all(|it| control.contains(&it.place))
+                || Instant::now() >= deadline
+            {
+                break items;
             }
             self.pause(delay.min(deadline - Instant::now())).await;
             delay *= 2;
         };
 
-        self.run_control(kept, &changes, &mut control).await?;
+        self.run_control(kept, &items.changes, &mut control).await?;
         let writes = kept.flow.client.checked_writes().into_iter().map(|(_, name)| name).collect();
-        Some(KeptItems {
-            writes,
-            changes,
-            control,
-            reads: [kept.history.last()?.last_read, last_read],
-        })
+        Some(KeptItems { writes, control, ..items })
     }
 
     /// Keeps new items under load and without faults, until they have had the same `changes` or are as old as `kept`.
@@ -105,14 +102,22 @@ impl<'a> ScenarioRun<'a> {
                 elapsed.max(SETTLE_MIN).min(duration.saturating_sub(elapsed)),
             )
             .await;
-            changed.extend(self.changes_to(&control).await?.0.into_iter().map(|it| it.place));
+            changed
+                .extend(self.read_changes(&control).await?.changes.into_iter().map(|it| it.place));
         }
         Some(())
     }
 
-    async fn changes_to(&mut self, kept: &Kept<'a>) -> Option<(Vec<ReadChange>, usize)> {
+    async fn read_changes(&mut self, kept: &Kept<'a>) -> Option<KeptItems> {
         let now = self.read_all(&kept.flow).await?;
-        Some((Snapshot::changes_to_own_items(&kept.history, &now), now.last_read))
+        let all = Snapshot::changes_to_own_items(&kept.history, &now);
+        let (changes, differences) = if self.runner.scenario.has_deployment() {
+            split_by_sent(all, &kept.history, &kept.sent)
+        } else {
+            (all, Vec::new())
+        };
+        let reads = [kept.history.last()?.last_read, now.last_read];
+        Some(KeptItems { changes, differences, reads, ..KeptItems::default() })
     }
 
     /// Runs the flow up to its first update, up to its first delete, and to its end.
@@ -128,8 +133,9 @@ impl<'a> ScenarioRun<'a> {
         let ends = Vec::from_iter([delete.unwrap_or(end)].into_iter().chain(delete).chain(update));
         flow.user.begin(ends.len());
         let mut history = vec![self.read_all(flow).await?];
+        let mut sent = Vec::new();
         for (item, end) in ends.into_iter().enumerate() {
-            self.run_steps(flow, item, 0..end).await?;
+            sent.extend(self.run_steps(flow, item, 0..end).await?.bodies);
         }
         if let Some(delete) = delete {
             self.pause(SETTLE_MIN).await;
@@ -139,6 +145,6 @@ impl<'a> ScenarioRun<'a> {
 
         self.pause(SETTLE_MIN).await;
         history.push(self.read_all(flow).await?);
-        Some(Kept { flow: flow.clone(), history, since: Instant::now() })
+        Some(Kept { flow: flow.clone(), history, sent, since: Instant::now() })
     }
 }

@@ -212,7 +212,8 @@ impl Trials<'_, '_> {
         if let Some(creation) = creation {
             self.run.pause(self.settle).await;
             let start = self.run.read_all(&self.flow).await?;
-            let body = self.run.run_steps(&self.flow, 0, creation..creation + 1).await?.body;
+            let body =
+                self.run.run_steps(&self.flow, 0, creation..creation + 1).await?.bodies.pop()?;
             self.run.pause(self.settle).await;
             let changes = start.changes(&self.run.read_all(&self.flow).await?);
             self.run.run_steps(&self.flow, 0, creation + 1..self.position).await?;
@@ -229,7 +230,7 @@ impl Trials<'_, '_> {
         if let Some((body, start, mut changes)) = created {
             let remaining = start.changes(&before);
             changes.retain(|it| remaining.contains(it));
-            self.log.updates = find_updates([&body, &result.body], &changes);
+            self.log.updates = find_updates([&body, result.bodies.last()?], &changes);
         } else if self.log.is_delete {
             self.log.updates = self.deleted_resources(&before);
         }
@@ -249,7 +250,7 @@ impl Trials<'_, '_> {
         self.measure_settle(&intervals);
         let found =
             self.observe(TrialCondition::Calibration, &before, result.replies, sent).await?;
-        self.log.deliveries = self.deliveries(&result.body);
+        self.log.deliveries = self.deliveries(result.bodies.last()?);
         // A cache has expired, or a periodic job has run.
         if found == TrialResult::Right && sent.elapsed() > WATCH * 2 && self.has_changes() {
             self.settle = self.settle.max(sent.elapsed());
