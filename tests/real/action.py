@@ -115,6 +115,8 @@ def check_upgrade(action, runner):
     shutil.copytree(base / "shop", runner / "workspace/shop")
     script = f"git init -qb main; git add .; git -c user.name=a -c user.email=a@example.com commit -qm base; cd ../workspace; git init -q; git remote add origin {base}"
     subprocess.run(["sh", "-ec", script], cwd=base, check=True)
+    with (runner / "workspace/shop/nginx.conf").open("a") as config:
+        config.write("# the next release\n")
 
     assert action({"scenario": "shop", "from": "main"}) == (0, [])
     assert "roll back to" in (runner / "GITHUB_STEP_SUMMARY").read_text()
