@@ -1,6 +1,5 @@
-use std::fs::{self, Permissions};
+use std::fs;
 use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex};
 
 use serde_json::json;
@@ -132,9 +131,12 @@ fn image_for_other_architecture_is_rejected() {
 /// Writes a fake `docker` script that logs its arguments and then runs `script`.
 fn fake_docker(directory: &TestDir, script: &str) -> PathBuf {
     let cwd = directory.path().display();
-    let path =
-        directory.write("docker", format!("#!/bin/sh\ncd '{cwd}'\necho $* >> calls\n{script}"));
-    fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+    let source =
+        directory.write("docker.sh", format!("#!/bin/sh\ncd '{cwd}'\necho $* >> calls\n{script}"));
+    // A file that this process writes can fail with ETXTBSY, if another test forks while it is open.
+    let path = directory.path().join("docker");
+    let status = std::process::Command::new("install").arg(source).arg(&path).status();
+    assert!(status.unwrap().success());
     path
 }
 
