@@ -12,7 +12,7 @@ pub mod set;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Anomaly, Entry, Finding, History, check_functions};
 use squall_record::PlatformKind;
@@ -29,13 +29,38 @@ pub const MISSING_METRIC: &str = "missing";
 
 /// Runs `checker` on the operations that have one of `functions` and were reported by a client or
 /// container that matches `of`. An empty `of` matches all.
+///
+/// An inconclusive result blames the last operation of each source, if that has not succeeded.
 pub fn check_history(
     run: &RunRecord,
     of: &SingleOrMany<String>,
     functions: &[&str],
     checker: impl FnOnce(&History<'_>) -> Finding,
 ) -> Result<InvariantResult, String> {
-    let mut history = select(run, &of.0, functions)?;
+    let mut result =
+        decide(run, &of.0, functions, checker).unwrap_or_else(InvariantResult::inconclusive);
+    if result.passed.is_none() {
+        let reported = run.requests.iter().enumerate().filter(|(_, it)| it.operation.is_some());
+        let mut last = BTreeMap::from_iter(reported.map(|(index, it)| (it.client.as_str(), index)));
+        last.retain(|name, index| {
+            is_source(run, name, &of.0) && run.requests[*index].classify() != Outcome::Ok
+        });
+        result.blames = last.into_values().collect();
+    }
+    Ok(result)
+}
+
+fn is_source(run: &RunRecord, name: &str, of: &[String]) -> bool {
+    of.is_empty() || of.iter().any(|pattern| is_called(run, name, pattern))
+}
+
+fn decide(
+    run: &RunRecord,
+    of: &[String],
+    functions: &[&str],
+    checker: impl FnOnce(&History<'_>) -> Finding,
+) -> Result<InvariantResult, String> {
+    let mut history = select(run, of, functions)?;
     let finding = check_functions(&history, functions, checker);
     history.entries.retain(|entry| functions.contains(&entry.f.as_str()));
     let counts = finding.counts().into_iter();
@@ -70,7 +95,7 @@ fn select<'a>(
     let reported = run.requests.iter().filter(|one| one.operation.is_some());
     let all: BTreeSet<&str> = reported.map(|one| one.client.as_str()).collect();
     let mut clients = all.clone();
-    clients.retain(|name| of.is_empty() || of.iter().any(|pattern| is_called(run, name, pattern)));
+    clients.retain(|name| is_source(run, name, of));
     if all.is_empty() {
         let f = functions.first().unwrap_or(&"read");
         return Err(format!(

@@ -108,7 +108,12 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
                         it
                     }
                 });
-                decision.checks.extend(named.filter(|it| !summary.is_accepted(it)));
+                let (accepted, others): (Vec<_>, Vec<_>) =
+                    named.partition(|it| summary.is_accepted(it));
+                decision.checks.extend(others);
+                if row.check == Check::RequestsKeepWorking {
+                    decision.unchecked = deployment::unanswerable_checks(&run, &accepted);
+                }
             }
             CheckResult::NoAnswer(why) => decision.checks.push(row.check.no_answer(why)),
             CheckResult::Needs(control) => needed = needed.or(Some(control)),
@@ -117,7 +122,6 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
 
     let expectations = summary.phases.iter().flat_map(|phase| &phase.expectations);
     decision.truncated = truncation::find(&run)?;
-    decision.unchecked = deployment::unanswerable_checks(summary);
     decision.slow = deployment::describe_slow(&run);
     let recorded = summary.invariants.iter().enumerate();
     let recorded =

@@ -8,10 +8,7 @@ use squall_scenario::file::{LoadChange, RequestPace, ScenarioClient, ScenarioPha
 use crate::experiment::{ActiveClient, ExperimentPlanner, SECOND, pause, round_up, step};
 use crate::operations::PERIOD_MIN;
 
-/// The start of the names of the clients that repeat the examples.
-const EXAMPLES: &str = "examples";
-
-/// The time between their writes during a deployment. At the rate of reads, a slow consumer would never finish its queue.
+/// The time between the writes of the examples during a deployment. At the rate of reads, a slow consumer would never finish its queue.
 const WRITE_PAUSE: Duration = Duration::from_millis(200);
 
 /// The longest time at the high rates after the last deployment, which limits the cost of a rollout that does not end.
@@ -32,7 +29,7 @@ pub(crate) fn example_clients(checked: &ScenarioClient) -> Vec<ScenarioClient> {
     let (reads, writes): (Vec<_>, Vec<_>) =
         checked.flow.iter().cloned().partition(|it| it.observation().is_some());
 
-    let name = checked.name.replacen("effects", EXAMPLES, 1);
+    let name = writer_name(checked);
 
     // A read may need an item, which its client creates once.
     let is_kept = |it: &&FlowStep| {
@@ -44,6 +41,11 @@ pub(crate) fn example_clients(checked: &ScenarioClient) -> Vec<ScenarioClient> {
         .zip(reads)
         .map(|(number, read)| client(format!("{name}-read-{number}"), login.clone(), vec![read]));
     [client(name.clone(), checked.login.clone(), writes)].into_iter().chain(readers).collect()
+}
+
+/// Returns the name of the client that repeats the writes of `checked`.
+fn writer_name(checked: &ScenarioClient) -> String {
+    checked.name.replacen("effects", "examples", 1)
 }
 
 impl ExperimentPlanner<'_> {
@@ -67,9 +69,9 @@ impl ExperimentPlanner<'_> {
             }
         }
         // The writes follow the backlog, which ends at the first deployment.
-        let writers = active
-            .iter()
-            .filter(|it| it.client.name.starts_with(EXAMPLES) && !only_reads(it.client));
+        let names =
+            Vec::from_iter(self.clients.iter().filter(|it| it.effects.is_some()).map(writer_name));
+        let writers = active.iter().filter(|it| names.contains(&it.client.name.value));
         let write_pause = pause(WRITE_PAUSE * writers.clone().count() as u32);
         let writes = Vec::from_iter(writers.map(|it| it.with(write_pause)));
 

@@ -8,11 +8,10 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use squall_record::{
-    Failure, HttpResult, Invariant, Outcome, Property, PropertyKind, RequestRecord, State, Summary,
-    Symptom,
+    Failure, HttpResult, Invariant, Outcome, Property, PropertyKind, RequestRecord, State, Symptom,
 };
 
-use super::{CheckResult, CheckRow, ClientRules, Control, Run};
+use super::{CheckResult, ClientRules, Control, Run};
 
 /// What follows the request in the name of a failure.
 pub(super) const KEEPS_WORKING: &str = " keeps working";
@@ -88,12 +87,15 @@ pub(super) fn describe_slow(run: &Run<'_>) -> Option<String> {
     })
 }
 
-/// Returns the indices of the declared checks without an answer, if the failure of a request has been accepted.
-pub(super) fn unanswerable_checks(summary: &Summary) -> Vec<usize> {
-    let is_accepted = summary.accepted.iter().any(|it| it.check.what.ends_with(KEEPS_WORKING));
-    let all = summary.invariants.iter().enumerate();
-    let unanswered =
-        all.filter(|(_, it)| is_accepted && it.passed.is_none() && CheckRow::of(it).is_none());
+/// Returns the indices of the declared checks that have no answer because a client has an `accepted` failure.
+pub(super) fn unanswerable_checks(run: &Run<'_>, accepted: &[Invariant]) -> Vec<usize> {
+    let clients = |result: &Invariant| {
+        let requests = result.blames.iter().filter_map(|index| run.requests.get(*index));
+        BTreeSet::from_iter(requests.map(|it| &it.client))
+    };
+    let broken = BTreeSet::from_iter(accepted.iter().flat_map(clients));
+    let all = run.record.summary.invariants.iter().enumerate();
+    let unanswered = all.filter(|(_, it)| it.passed.is_none() && !clients(it).is_disjoint(&broken));
     unanswered.map(|(index, _)| index).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Decides the check on constructed records. Each has one request per second, and a deployment at 10 s.
 
-use squall_record::{Event, Fault, RunRecord, StateChange};
+use squall_record::{AcceptedFailure, Event, FailedCheck, Fault, RunRecord, StateChange, Verdict};
 
 use super::*;
 use crate::fixtures::{event_at, fault, ok, pod_of, record};
@@ -100,4 +100,33 @@ fn ignored_status_and_error_after_another_fault_count_only_as_a_lasting_rejectio
         [status(12..30, 404), status(12..40, 500), status(12..40, 404)].map(with_fault),
         [0, 0, 1]
     );
+}
+
+#[test]
+fn switch_of_protocols_is_not_an_error() {
+    let mut record = status(12..40, 101);
+    record.requests.iter_mut().for_each(|it| it.effect = Some(Outcome::Ok));
+    assert_eq!(decide(&rules(), &record, &Controls::default()).unwrap().checks, []);
+}
+
+#[test]
+fn accepted_failure_exempts_only_the_checks_of_its_client() {
+    let control = ControlResult::new(&rules(), &status(0..0, 200));
+    let controls = Controls { redeploy: Some(control), ..Controls::default() };
+    let mut record = status(12..40, 410);
+    record.requests.push(RequestRecord { client: "other".into(), ..record.requests[39].clone() });
+
+    let failure = decide(&rules(), &record, &controls).unwrap().checks.remove(0);
+    let check = FailedCheck { what: failure.name, phase: None };
+    record.summary.accept(vec![AcceptedFailure {
+        check,
+        file: String::new(),
+        reason: String::new(),
+    }]);
+    let unanswered = |blames| Invariant { name: "set".into(), blames, ..Invariant::default() };
+    record.summary.invariants =
+        vec![unanswered(vec![40]), unanswered(vec![39]), unanswered(vec![])];
+
+    let decision = decide(&rules(), &record, &controls).unwrap();
+    assert_eq!((decision.unchecked, decision.verdict), (vec![1], Verdict::Inconclusive));
 }

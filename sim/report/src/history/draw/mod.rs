@@ -83,7 +83,7 @@ pub enum BarEnd {
 /// Builds the diagram of a time window for the given clients, or for all clients if the list is
 /// empty.
 pub fn draw(record: &RunRecord, clients: &[String], window: DiagramWindow) -> HistoryDrawing {
-    let blamed = record.summary.invariants.iter();
+    let blamed = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
     let blamed: BTreeSet<usize> = blamed.flat_map(|one| one.blames.iter().copied()).collect();
     let mut lanes: BTreeMap<_, Vec<HistoryBar>> = BTreeMap::new();
     for (index, request) in record.requests.iter().enumerate() {
