@@ -4,19 +4,7 @@
 const UNSAFE_WORDS: &str = "logout signout out delete remove reset clear flush shutdown restart \
     kill crash stop seed send trigger run refresh stream sse ws callback authorize";
 
-/// Splits a name at separators and at capital letters, and converts it to lower case.
-pub(crate) fn words(name: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    let mut follows_lower = false;
-    for c in name.chars() {
-        if c.is_ascii_uppercase() && follows_lower {
-            spaced.push(' ');
-        }
-        follows_lower = c.is_ascii_lowercase();
-        spaced.push(if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { ' ' });
-    }
-    spaced.split_whitespace().map(str::to_owned).collect()
-}
+pub(crate) use squall_scenario::file::client::words;
 
 /// Returns true if the space-separated `list` contains `word`.
 pub(crate) fn is_in(list: &str, word: &str) -> bool {

@@ -152,6 +152,7 @@ fn candidates(examples: &[Exchange]) -> Vec<usize> {
     let mut routes = BTreeSet::new();
     let mut all = Vec::from_iter(0..examples.len());
     all.retain(|index| !examples[*index].step.is_read() && routes.insert(&examples[*index].route));
+    all.retain(|index| !effects::is_delete(&examples[*index]));
     if all.iter().any(|index| is_likely(&examples[*index])) {
         all.retain(|index| is_likely(&examples[*index]));
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use squall_record::UncheckedRequest;
+use squall_scenario::file::length::QUEUED_LAG;
 use squall_scenario::file::template;
 
 use crate::DerivedWorkload;
@@ -20,10 +21,6 @@ const THINK_TIME_MS: u64 = 500;
 
 /// The time that a write may take to appear in reads, in addition to twice the measured lag.
 const LAG_S: u64 = 10;
-
-/// Status 202 does not specify when a write is applied. Queues commonly deliver a job again after
-/// up to an hour. A run waits that long only if an item is missing.
-const QUEUED_LAG: Duration = Duration::from_mins(70);
 
 /// The time that a write may take to reach another entry point, which commonly involves retries.
 const DELIVERY_LAG: Duration = Duration::from_secs(60);

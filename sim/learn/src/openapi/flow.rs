@@ -44,8 +44,9 @@ pub(super) async fn derive<'a>(
     let id = operations.first().and_then(|it| key(it)).and_then(|name| {
         // A nested id is that of another item, such as the author.
         let keys = format!(
-            "{} id {}id uuid slug key",
+            "{} {} id {}id uuid slug key",
             words(name).concat(),
+            words(name).pop()?,
             collection.name.trim_end_matches('s')
         );
         let paths = keys.split(' ').filter_map(|key| find_key(&items.responses[0].json, key));

@@ -168,7 +168,7 @@ fn is_plain_write(example: &Exchange) -> bool {
     !example.step.is_read() && !example.has_password()
 }
 
-fn is_delete(example: &Exchange) -> bool {
+pub(super) fn is_delete(example: &Exchange) -> bool {
     !example.step.is_read() && WriteKind::of(&example.step.name()) == WriteKind::Delete
 }
 

@@ -1,9 +1,12 @@
 //! Binds the ids in an example to the items that earlier examples have created.
 
+use squall_scenario::is_credential_name;
+
 use super::chain::Chain;
 use super::exchange::Exchange;
 use super::fields::{Place, RequestField};
 use super::flows::{self, ResponseValue, is_id};
+use crate::json::scalars;
 use crate::names::{is_in, words};
 use crate::step::CaptureSource;
 
@@ -19,7 +22,8 @@ pub(super) struct References(Vec<(usize, String)>);
 
 impl References {
     /// Sets the values of the ids in `example`. Returns true if its target is an item that the chain has created, other
-    /// than its user. The target is the last id in the path, or else the field `id`, or else any id.
+    /// than its user. The target is the last id in the path, or else the field `id`, or else another id that
+    /// may select it.
     pub(super) fn bind(&mut self, chain: &mut Chain, example: &Exchange) -> bool {
         (chain.bound, chain.literal) = Default::default();
         let mut is_target_own = None;
@@ -38,7 +42,7 @@ impl References {
 
             let mut is_own = field.place != Place::Body && is_unique_value(chain, field);
             if let Some((position, id)) = self.creation(chain, example, field) {
-                is_own = !chain.steps[position].0.has_password();
+                is_own = !is_sign_up(&chain.steps[position].0);
                 self.0.push((position, field.value.clone()));
                 let template = chain.capture(position, &id.name, id.source);
                 chain.bound.extend(template.map(|template| (whole.clone(), template + format)));
@@ -52,7 +56,11 @@ impl References {
                 }
             }
 
-            has_own |= is_own;
+            // `PATCH /user {"team_id": 1}` does not change the team.
+            let may_select = example.step.method == http::Method::POST
+                || field.place != Place::Body
+                || noun(field).zip(resource(example)).is_some_and(|(a, b)| is_same_noun(&a, &b));
+            has_own |= is_own && may_select;
             if (field.place == Place::Path && (is_own || is_id(&field.value)))
                 || (field.name == "id" && is_target_own.is_none())
             {
@@ -99,6 +107,17 @@ impl References {
     }
 }
 
+/// Returns true if a creation has a password, or returns a credential to a client that has none.
+fn is_sign_up(creation: &Exchange) -> bool {
+    let has_credential =
+        creation.fields.iter().any(|it| it.place == Place::Header && is_credential_name(&it.name));
+    let mut returned =
+        creation.values.iter().filter(|it| matches!(it.source, CaptureSource::Json(_)));
+    creation.has_password()
+        || (!has_credential
+            && returned.any(|it| is_in("token jwt", &words(&it.name).pop().unwrap_or_default())))
+}
+
 /// Returns true if the value of a field is one that an earlier write has sent, and has become unique.
 fn is_unique_value(chain: &Chain, field: &RequestField) -> bool {
     let Some(template) = chain.lookup(field) else { return false };
@@ -139,6 +158,9 @@ fn is_placeholder(field: &RequestField) -> bool {
 /// Returns the value in the response to a creation that has the form of the id in `field`.
 fn item_id(creation: &Exchange, is_slug: bool, field: &RequestField) -> Option<ResponseValue> {
     let is_number = |text: &str| text.parse::<u64>().is_ok();
+    let paths = Vec::from_iter(
+        scalars(&creation.response.json).into_iter().map(|it| it.0.with_first_elements()),
+    );
     let values = creation.values.iter().filter_map(|value| {
         let name = words(&value.name);
         let key = name.last()?;
@@ -160,7 +182,9 @@ fn item_id(creation: &Exchange, is_slug: bool, field: &RequestField) -> Option<R
         } else {
             is_number(&value.value) != is_number(&field.value)
         };
-        (is_in_response && !is_foreign && (!is_slug || key == "slug"))
+        // A creation may return the whole list, whose other items the run has not created.
+        let is_among_others = matches!(&value.source, CaptureSource::Json(path) if paths.iter().filter(|it| *it == path).count() > 1);
+        (is_in_response && !is_foreign && !is_among_others && (!is_slug || key == "slug"))
             .then_some(((depth, is_unlike, rank), value))
     });
     values.min_by_key(|(rank, _)| *rank).map(|(_, value)| value.clone())

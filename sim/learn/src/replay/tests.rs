@@ -196,7 +196,13 @@ impl ApiTransport for RestServer {
             "POST" if path.matches('/').count() == 1 => {
                 self.count += 1;
                 (item["id"], item["author"]) = (json!(49 + self.count), json!({"id": 3}));
-                Some(self.items.entry(format!("{path}/{}", item["id"])).or_insert(item).clone())
+                let item =
+                    self.items.entry(format!("{path}/{}", item["id"])).or_insert(item).clone();
+                Some(match path.as_str() {
+                    "/todos" => json!([{"id": 1}, item]),
+                    "/guests" => json!({"id": item["id"], "token": "Live0123456789"}),
+                    _ => item,
+                })
             }
             "GET" => self.items.get(&path).cloned(),
             method => {
@@ -306,4 +312,29 @@ async fn mutation_does_not_delete_a_listed_item() {
     let mut server = SeededServer(Vec::new());
     derive(&script.join("\n"), &mut server).await;
     assert_eq!(server.0, [""; 0]);
+}
+
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn no_request_changes_an_older_item_or_the_login() {
+    let products = "curl a/products --json '{\"name\": \"lamp\"}'; curl a/products/1";
+    for script in [
+        "curl a/todos --json '{}'; curl -X DELETE a/todos/1",
+        "curl a/guests --json '{}'; curl -X DELETE a/guests/1",
+        "curl -X PUT a/shelves/1 --json '{}'",
+        "curl a/deleteUser/ --json '{\"id\": 1}'",
+    ] {
+        let mut server = RestServer::default();
+        let workload = derive(&format!("{script}; {products}"), &mut server).await;
+        assert_eq!(server.changed, [""; 0], "{script}");
+        assert!(workload.flow_writes.contains(&"POST /products".to_owned()), "{workload:#?}");
+    }
+
+    let mut server = RestServer::default();
+    derive(
+        &format!("{products}; curl -X PATCH a/user --json '{{\"product_id\": 1}}'"),
+        &mut server,
+    )
+    .await;
+    assert_eq!(server.changed, [""; 0]);
 }

@@ -84,6 +84,14 @@ impl ExampleUsage {
                 Some(_) if is_in_flow && has_file(example) => {
                     "it is sent without its file".to_owned()
                 }
+                // The flow has another example of its route.
+                Some(_)
+                    if is_in_flow
+                        && !is_first
+                        && let Some(reason) = omission =>
+                {
+                    reason.clone()
+                }
                 Some(_) if is_in_flow => continue,
                 None => match &example.response {
                     Some(it) if it.status > 304 => {

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use super::Search;
 use super::chain::Chain;
+use super::effects::changes_an_item;
 use super::exchange::Exchange;
 use super::fields::{Place, RequestField, Templates, apply, fields, markings};
 use super::flows::{is_id, is_named_after, prerequisites};
 use super::reads::{ReadCandidate, ReadFailure};
+use super::references::References;
 use crate::ApiTransport;
 use crate::collection::{self, VerifiedCollection};
 use crate::names::words;
@@ -33,8 +35,17 @@ impl<T: ApiTransport> Search<'_, T> {
         let mut error = None;
         for round in 0..ROUNDS_MAX {
             let mut chain = Chain::default();
+            let mut references = References::default();
             for other in &indexes {
-                self.replay(&mut chain, *other, unique.contains(other)).await;
+                let example = &self.examples[*other];
+                let is_update = *other != index
+                    && example.is_given()
+                    && example.has_id()
+                    && changes_an_item(example);
+                if !is_update || references.bind(&mut chain, example) {
+                    self.replay(&mut chain, *other, unique.contains(other)).await;
+                }
+                (chain.bound, chain.literal) = Default::default();
             }
             match self.verify(&mut chain, index).await {
                 Err(reason) if !chain.is_sufficient => error = error.or(Some(reason)),

@@ -27,7 +27,7 @@ use operation::RawOperation;
 use response::RawResponseCheck;
 
 pub use check::check_all;
-pub use effects::{EffectSettings, WriteKind, read_or_write_name};
+pub use effects::{EffectSettings, WriteKind, read_or_write_name, words};
 pub use environment::{ClientEnvironment, is_environment_name};
 pub use extract::ResponseExtractor;
 pub use flow::{BodyTemplate, FlowRequest, FlowStep, absolute_url, header};

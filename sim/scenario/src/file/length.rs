@@ -36,6 +36,10 @@ pub enum PhaseLength {
 const DURATION_MIN: Duration = Duration::from_millis(1);
 const DURATION_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
+/// The lag of a write with status 202, which does not specify when the write is applied. Queues commonly deliver a
+/// job again after up to an hour. A run waits that long only if an effect is missing.
+pub const QUEUED_LAG: Duration = Duration::from_mins(70);
+
 /// The time within which the trials of a write end.
 pub const TRIALS_MAX: Duration = Duration::from_hours(8);
 

@@ -39,15 +39,9 @@ pub enum WriteKind {
 impl WriteKind {
     /// Classifies a name such as `POST /items/${item}/edit` or `mutation removeItem`.
     pub fn of(name: &str) -> Self {
-        let name = name.trim_end_matches('/').to_lowercase();
-        let segments = Vec::from_iter(name.split(['/', ' ', '-', '_', '.']));
-        // The name of a GraphQL operation starts with its verb.
-        let last = name.rsplit(' ').next().unwrap_or_default();
-        let has = |words: &[&str]| {
-            words
-                .iter()
-                .any(|it| segments.contains(it) || (!name.contains('/') && last.starts_with(it)))
-        };
+        let name = name.trim_end_matches('/');
+        let all = words(&template::fill(name, |_| Some("")));
+        let has = |verbs: &[&str]| all.iter().any(|word| verbs.contains(&word.as_str()));
         if has(&["delete", "remove", "destroy"]) {
             Self::Delete
         } else if has(&["update", "edit", "patch", "put"]) || name.ends_with('}') {
@@ -96,6 +90,20 @@ pub fn read_or_write_name(request: &FlowRequest) -> String {
     template::fill(&request.name(), |_| Some("{id}"))
 }
 
+/// Splits a name at separators and at capital letters, and converts it to lower case.
+pub fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut follows_lower = false;
+    for c in name.chars() {
+        if c.is_ascii_uppercase() && follows_lower {
+            spaced.push(' ');
+        }
+        follows_lower = c.is_ascii_lowercase();
+        spaced.push(if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_owned).collect()
+}
+
 pub(super) fn check_flow(flow: &[FlowStep]) -> Result<(), InvalidValue> {
     let has_write = flow.iter().filter_map(FlowStep::request).any(|it| !it.is_read());
     if has_write && flow.iter().any(|step| step.observation().is_some()) {
@@ -103,4 +111,21 @@ pub(super) fn check_flow(flow: &[FlowStep]) -> Result<(), InvalidValue> {
     }
     let message = "`effects` needs a `flow` with a write, and with a read that has no `capture`";
     Err(InvalidValue::new(message, "write for example `flow: [post: /orders, get: /orders]`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::WriteKind::{self, Delete, Other, Update};
+
+    #[test]
+    fn any_word_of_a_name_gives_its_kind() {
+        let names = [
+            "POST /deleteUser",
+            "mutation productDelete",
+            "PUT /a",
+            "POST /a/${id}/",
+            "POST /${edit}/editions",
+        ];
+        assert_eq!(names.map(WriteKind::of), [Delete, Delete, Update, Update, Other]);
+    }
 }
