@@ -17,13 +17,14 @@ const VALUE_BYTES_MAX: usize = 60;
 /// A longer text is more than a relative time.
 const AGE_BYTES_MAX: usize = 30;
 
-/// Maximum number of changes in one response.
-const CHANGES_MAX: usize = 2_000;
+/// Maximum number of changes in one response that a record has.
+pub(crate) const CHANGES_MAX: usize = 2_000;
 
 impl Snapshot {
     /// Returns the changes until `after`. A request that only `after` has was for an absent item.
     pub fn changes(&self, after: &Self) -> Vec<ReadChange> {
-        after.bodies.keys().flat_map(|key| self.changes_of(key, after)).collect()
+        let keys = after.bodies.keys();
+        keys.flat_map(|key| self.changes_of(key, after).into_iter().take(CHANGES_MAX)).collect()
     }
 
     /// Returns the changes from the last of `history` to `now` in what has changed during `history`: the items of a
@@ -35,9 +36,9 @@ impl Snapshot {
             let mut changes = last.changes_of(key, now);
             if first.bodies.contains_key(key) {
                 let own = history.array_windows().flat_map(|[a, b]| a.changes_of(key, b));
-                retain_own(&mut changes, &Vec::from_iter(own));
+                retain_own(&mut changes, own);
             }
-            all.append(&mut changes);
+            all.extend(changes.into_iter().take(CHANGES_MAX));
         }
         all
     }
@@ -51,11 +52,12 @@ impl Snapshot {
 }
 
 /// Retains the changes of a shared response that concern the items or the values of `own`.
-fn retain_own(changes: &mut Vec<ReadChange>, own: &[ReadChange]) {
-    let is_own = |change: &ReadChange| {
-        own.iter()
-            .any(|it| it.item == change.item && (!it.item.is_empty() || it.place == change.place))
-    };
+fn retain_own(changes: &mut Vec<ReadChange>, own: impl Iterator<Item = ReadChange>) {
+    // A value outside of lists is identified by its path.
+    let owner =
+        |it: &ReadChange| (it.item.clone(), it.item.is_empty().then(|| it.place.path.clone()));
+    let own = BTreeSet::from_iter(own.map(|it| owner(&it)));
+    let is_own = |change: &ReadChange| own.contains(&owner(change));
     let count = |kind| {
         let items = changes.iter().filter(|it| it.kind == kind && it.place.path.ends_with("[]"));
         BTreeSet::from_iter(items.map(|it| &it.item)).len()
@@ -154,7 +156,7 @@ impl Differ<'_> {
     }
 
     fn push(&mut self, path: &str, item: &str, kind: ChangeKind, value: String) {
-        if self.changes.len() < CHANGES_MAX && !(is_age(&value) && value.len() < AGE_BYTES_MAX) {
+        if !(is_age(&value) && value.len() < AGE_BYTES_MAX) {
             let place = ReadPlace { read: self.read.to_owned(), path: path.to_owned() };
             self.changes.push(ReadChange { place, item: item.to_owned(), kind, value });
         }

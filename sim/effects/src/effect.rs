@@ -81,14 +81,27 @@ impl<'a> Effect<'a> {
 
     pub(crate) fn compare(&self, trial: &'a Trial) -> Comparison<'a> {
         let is_read = |change: &ReadChange| !trial.unread.contains(&change.place.read);
+        let compared = trial.changes.iter().filter(|it| {
+            is_read(it) && !self.noise.contains(&it.place) && !self.ignored.contains(&group(it))
+        });
+        let (mut known, mut foreign): (Vec<_>, Vec<_>) =
+            compared.partition(|it| self.could_have(it));
+        // A new item can move another to the next page.
+        foreign.retain(|it| it.kind != ChangeKind::Removed);
+
+        // A further item that records a failure is not a repetition, although most of its fields are the same.
+        let records = BTreeSet::from_iter(
+            foreign.iter().copied().filter(|it| !has_digit(&it.value)).filter_map(added_item),
+        );
+        let is_of_record =
+            |it: &&'a ReadChange| added_item(it).is_some_and(|it| records.contains(&it));
+        known.sort_by_key(is_of_record);
         let mut seen = BTreeMap::<Group<'a>, Vec<&ReadChange>>::new();
-        for change in trial.changes.iter().filter(|it| is_read(it)) {
-            if !self.noise.contains(&change.place) && !self.ignored.contains(&group(change)) {
-                seen.entry(group(change)).or_default().push(change);
-            }
+        for change in known {
+            seen.entry(group(change)).or_default().push(change);
         }
 
-        let mut comparison = Comparison::default();
+        let mut comparison = Comparison { foreign, ..Comparison::default() };
         for expected in self.expected.iter().filter(|it| is_read(it.example)) {
             let value = expected.has_value.then_some(&expected.example.value);
             match seen.get_mut(&group(expected.example)).and_then(|it| take(it, value)) {
@@ -97,17 +110,7 @@ impl<'a> Effect<'a> {
             }
         }
 
-        (comparison.excess, comparison.foreign) =
-            seen.into_values().flatten().partition(|change| self.could_have(change));
-        // A new item can move another to the next page.
-        comparison.foreign.retain(|it| it.kind != ChangeKind::Removed);
-        // A further item that records a failure is not a repetition, although most of its fields are the same.
-        let added_to =
-            |it: &&'a ReadChange| (it.kind == ChangeKind::Added).then_some(&it.place.read);
-        let with_records = BTreeSet::from_iter(
-            comparison.foreign.iter().filter(|it| !has_digit(&it.value)).filter_map(added_to),
-        );
-        comparison.excess.retain(|it| added_to(it).is_none_or(|read| !with_records.contains(read)));
+        comparison.excess = seen.into_values().flatten().filter(|it| !is_of_record(it)).collect();
         comparison
     }
 
@@ -129,6 +132,26 @@ impl Comparison<'_> {
     pub(crate) fn is_whole(&self) -> bool {
         self.missing.is_empty() && self.excess.is_empty()
     }
+
+    /// Returns true if the trial has the whole effect, and possibly more: a number may have changed further in the
+    /// same direction, and a value may have been overwritten.
+    pub(crate) fn includes_effect(&self) -> bool {
+        let amount = |it: &ReadChange| it.value.parse::<f64>().unwrap_or_default();
+        self.missing.iter().all(|ExpectedChange { example, .. }| {
+            let others = self.excess.iter().chain(&self.foreign);
+            let mut others = others.filter(|it| group(it) == group(example));
+            match example.kind {
+                ChangeKind::By => others.any(|it| amount(it) / amount(example) > 1.0),
+                ChangeKind::Set => others.next().is_some(),
+                ChangeKind::Added | ChangeKind::Removed => false,
+            }
+        })
+    }
+}
+
+/// Returns the read and the item to which a change adds a value.
+fn added_item(change: &ReadChange) -> Option<(&String, &String)> {
+    (change.kind == ChangeKind::Added).then_some((&change.place.read, &change.item))
 }
 
 fn group(change: &ReadChange) -> Group<'_> {

@@ -11,6 +11,7 @@
 //! | `effect` | the changes that all samples have, and how a trial differs from them |
 //! | `rules` | the rules for one trial, and when a violation is confirmed |
 //! | `updates` | the fields to which the rule `visible` applies |
+//! | `kept` | the changes of kept items that a control explains, and the writes that they concern |
 //! | `release` | the changes that a deployment may make to kept items |
 //! | `results` | the failed checks with their evidence, and what was not checked |
 //!
@@ -18,6 +19,7 @@
 
 mod diff;
 mod effect;
+mod kept;
 mod release;
 mod results;
 mod rules;
@@ -26,6 +28,7 @@ mod snapshot;
 mod tests;
 mod updates;
 
+pub use kept::{KeptControl, decided_writes};
 pub use release::split_by_sent;
 pub use results::{EffectResults, check, describe, describe_differences};
 pub use rules::{TrialResult, WriteModel};

@@ -6,6 +6,7 @@ use squall_record::trial::{ChangeKind, KeptItems, ReadChange, Trial, WriteTrials
 use squall_record::untrusted::list_names;
 use squall_record::{EffectLog, HttpResult, Invariant, Outcome, UncheckedRequest, WriteRule};
 
+use crate::diff::CHANGES_MAX;
 use crate::effect::{Comparison, ExpectedChange};
 use crate::rules::rule_of;
 use crate::{TrialResult, WriteModel};
@@ -52,18 +53,32 @@ pub fn describe(write: &WriteTrials) -> Result<String, &'static str> {
         format!("{}, {}", count(WriteRule::Atomic, "fault"), count(WriteRule::Isolated, "race"));
 
     let other = write.trials.iter().find(|it| model.evaluate(it) == TrialResult::OtherOutcome);
-    let found = other.and_then(|it| model.comparisons(it).pop());
-    if let Some(change) =
-        found.and_then(|it| it.foreign.into_iter().max_by_key(|it| !it.value.is_empty()))
-    {
-        text += &format!(
-            "; after a failure, {} has {} {}",
-            change.place.read,
-            subject(change),
-            value(change)
-        );
+    if let Some(outcome) = other.and_then(|it| describe_outcome(&model, it)) {
+        text += &format!("; after a failure, {outcome}");
     }
     Ok(text)
+}
+
+/// Describes a change of a trial that the effect does not have.
+fn describe_outcome<'a>(model: &WriteModel<'a>, trial: &'a Trial) -> Option<String> {
+    let foreign = model.comparisons(trial).pop()?.foreign;
+    let change = foreign.into_iter().max_by_key(|it| !it.value.is_empty())?;
+    Some(format!("{} has {} {}", change.place.read, subject(change), value(change)))
+}
+
+/// Returns why a trial does not show that its rule holds.
+fn doubt<'a>(model: &WriteModel<'a>, trial: &'a Trial, result: TrialResult) -> Option<String> {
+    let condition = trial.condition.text();
+    let mut reads = trial.changes.chunk_by(|a, b| a.place.read == b.place.read);
+    if result.is_violation() {
+        Some(format!("a difference did not repeat ({condition})"))
+    } else if result == TrialResult::Unfinished {
+        let outcome = describe_outcome(model, trial)?;
+        Some(format!("it returned 202, and may remain unfinished: {outcome} ({condition})"))
+    } else {
+        let read = &reads.find(|it| it.len() >= CHANGES_MAX)?[0].place.read;
+        Some(format!("{read} has {CHANGES_MAX} changes or more; use a read that returns less"))
+    }
 }
 
 /// Describes the fields of kept items that a deployment has changed, and that were not sent.
@@ -87,12 +102,12 @@ impl EffectResults {
             let own = trials.iter().filter(|it| rule_of(it) == Some(rule));
             let mut decided =
                 own.map(|it| (it, model.evaluate(it))).filter(|it| it.1 != TrialResult::Unknown);
+            let doubt = decided.clone().find_map(|(trial, result)| doubt(model, trial, result));
 
             if let Some(trial) = model.confirmed_violation(rule) {
                 self.set(write, rule, false);
                 self.failures.push(failure(model, rule, trial));
-            } else if let Some((trial, _)) = decided.clone().find(|it| it.1.is_violation()) {
-                let reason = format!("a difference did not repeat ({})", trial.condition.text());
+            } else if let Some(reason) = doubt {
                 self.unchecked.push(UncheckedRequest::new(
                     format!("that {}", rule.check_name(write)),
                     reason,

@@ -21,6 +21,8 @@ pub enum TrialResult {
     NoEffect,
     /// The write was not completed, and the system has recorded that.
     OtherOutcome,
+    /// The write was only queued, and has left a value that may record a failure or unfinished work.
+    Unfinished,
     /// The samples do not show what is right.
     Unknown,
     /// A read does not return an updated field.
@@ -158,7 +160,6 @@ impl<'a> WriteModel<'a> {
         found.excess.retain(|it| !self.write.deliveries.contains(&it.place.read));
         let reply = &trial.replies[0];
         let is_acknowledged = self.is_acknowledged(reply);
-        let is_completed = is_acknowledged && reply.result != ACCEPTED;
 
         if !found.excess.is_empty() && found.foreign.is_empty() {
             TrialResult::WrongEffect
@@ -166,8 +167,10 @@ impl<'a> WriteModel<'a> {
             TrialResult::NoEffect
         } else if found.is_whole() {
             TrialResult::Right
-        } else if !is_completed && !found.foreign.is_empty() {
+        } else if !is_acknowledged && !found.foreign.is_empty() {
             TrialResult::OtherOutcome
+        } else if reply.result == ACCEPTED && !found.foreign.is_empty() {
+            TrialResult::Unfinished
         } else {
             TrialResult::WrongEffect
         }
@@ -183,15 +186,20 @@ impl<'a> WriteModel<'a> {
             return TrialResult::TooManySuccesses;
         }
 
-        let Some(closest) = self.comparisons(trial).into_iter().find(|it| !it.is_unread()) else {
-            return TrialResult::Unknown;
-        };
+        let mut all = self.comparisons(trial);
+        all.retain(|it| !it.is_unread());
+        let Some(closest) = all.first() else { return TrialResult::Unknown };
+        // The record of a copy's failure does not excuse the loss of another copy.
+        let has_acknowledged = acknowledged == 0 || all.iter().any(Comparison::includes_effect);
         let are_all_rejected = trial.replies.iter().all(|it| it.outcome == Outcome::Failed);
         if closest.is_whole() && !are_all_rejected {
             TrialResult::Right
         } else if acknowledged == 0 && closest.present.is_empty() && closest.excess.is_empty() {
             TrialResult::NoEffect
-        } else if acknowledged < trial.replies.len() && !closest.foreign.is_empty() {
+        } else if acknowledged < trial.replies.len()
+            && !closest.foreign.is_empty()
+            && has_acknowledged
+        {
             TrialResult::OtherOutcome
         } else {
             TrialResult::WrongEffect

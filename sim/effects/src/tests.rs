@@ -8,8 +8,12 @@ use squall_record::trial::TrialCondition::{self, Calibration, Fault, Race, Seque
 use squall_record::trial::{KeptItems, Trial, WriteReply, WriteTrials};
 use squall_record::{EffectLog, HttpResult, Outcome, WriteRule};
 
-use crate::TrialResult::{self, NoEffect, OtherOutcome, Right, TooManySuccesses, WrongEffect};
-use crate::{Snapshot, WriteModel, check, describe, find_updates, reply_shape};
+use crate::TrialResult::{
+    self, NoEffect, OtherOutcome, Right, TooManySuccesses, Unfinished, WrongEffect,
+};
+use crate::{
+    KeptControl, Snapshot, WriteModel, check, decided_writes, describe, find_updates, reply_shape,
+};
 
 const WRITE: &str = "POST /transfers";
 
@@ -102,8 +106,9 @@ fn write_under_a_fault_has_its_whole_effect_or_none() {
         (200, [-5, 5], &["done", "2"], WrongEffect),
         // A saga records its failure, and may try again.
         (500, [0, 0], &["failed"], OtherOutcome),
-        (202, [0, 0], &["failed"], OtherOutcome),
+        (202, [0, 0], &["pending"], Unfinished),
         (200, [-5, 5], &["failed", "done"], Right),
+        (200, [-5, 5], &["failed", "done", "done"], WrongEffect),
         (200, [0, 0], &["failed"], WrongEffect),
         (202, [0, 0], &[], WrongEffect),
     ] {
@@ -132,6 +137,32 @@ fn race_has_the_effect_of_its_acknowledged_and_indeterminate_copies() {
 
     let delete = WriteTrials { is_delete: true, ..learned(1) };
     assert_eq!(evaluate(&delete, &race([200; 4], ([-5, 5], &["done"]))), Right);
+}
+
+#[test]
+fn record_of_a_failed_copy_does_not_excuse_a_lost_update() {
+    let log = ["done", "failed", "done", "done"];
+    for (status, amount, expected) in
+        [(409, 15, Right), (409, 10, WrongEffect), (500, 10, WrongEffect), (500, 20, OtherOutcome)]
+    {
+        let trial = race([200, status, 200, 200], ([-amount, amount], &log));
+        assert_eq!(evaluate(&learned(4), &trial), expected, "{status} {amount}");
+    }
+}
+
+#[test]
+fn unfinished_write_and_too_many_changes_are_not_checked() {
+    let entries = [&["done"][..], &["failed"; 1_000]].concat();
+    for (trial, reason) in [
+        (fault(202, ([0, 0], &["pending"])), r#"unfinished: GET /bank has log[].status "pending""#),
+        (fault(500, ([-5, 5], &entries)), "GET /bank has 2000 changes or more"),
+    ] {
+        let mut write = learned(4);
+        write.trials.push(trial);
+        let results = check(&log(write));
+        assert!(results.rules.is_empty() && results.failures.is_empty(), "{results:?}");
+        assert!(results.unchecked[0].reason.contains(reason), "{results:?}");
+    }
 }
 
 #[test]
@@ -255,6 +286,48 @@ fn kept_items_must_not_change_unless_they_do_in_the_control() {
         kept.control.extend(changes(now).into_iter().map(|it| it.place));
         assert!(results(&kept).rules[WRITE][&WriteRule::Durable]);
     }
+}
+
+#[test]
+fn change_of_a_kept_item_is_found_among_many_new_items() {
+    let list = |state, others: usize| {
+        let others = (0..others).map(|id| json!({"id": format!("a{id}"), "state": "new"}));
+        snapshot(&others.chain([json!({"id": "z", "state": state})]).collect())
+    };
+    let history = [snapshot(&json!([])), list("paid", 0)];
+    assert_eq!(Snapshot::changes_to_own_items(&history, &list("new", 1_000)).len(), 1);
+}
+
+#[test]
+fn control_explains_only_the_same_kind_of_change() {
+    let changes =
+        |after: Value| snapshot(&json!({"state": "paid", "at": "t1"})).changes(&snapshot(&after));
+    let mut control = KeptControl::default();
+    control.add(changes(json!({"state": "expired", "at": "t2"})));
+    let explained = |control: &KeptControl, after| {
+        Vec::from_iter(control.explained_places(&changes(after)).into_iter().map(|it| it.path))
+    };
+
+    assert_eq!(explained(&control, json!({"state": "expired", "at": "t3"})), ["at", "state"]);
+    assert_eq!(explained(&control, json!({"state": "new"})), [""; 0]);
+    control.add(changes(json!({"state": "archived"})));
+    assert_eq!(explained(&control, json!({"state": "new", "at": "t1"})), ["state"]);
+}
+
+#[test]
+fn kept_items_decide_only_the_writes_that_they_show() {
+    let change = |key: &str| snapshot(&json!({key: 1})).changes(&snapshot(&json!({key: 2})));
+    let places = |keys: &[&str]| {
+        BTreeSet::from_iter(keys.iter().flat_map(|it| change(it)).map(|it| it.place))
+    };
+    let effects = [("pay", &["paid", "now"][..]), ("ping", &["now"]), ("vote", &["votes"])];
+    let effects = effects.map(|(write, keys)| (write.to_owned(), places(keys))).into();
+
+    let mut items =
+        KeptItems { changes: change("now"), control: places(&["now"]), ..Default::default() };
+    assert_eq!(decided_writes(&items, &effects), ["pay", "vote"]);
+    items.changes.extend(change("votes"));
+    assert_eq!(decided_writes(&items, &effects), ["vote"]);
 }
 
 #[test]

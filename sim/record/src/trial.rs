@@ -19,7 +19,7 @@ pub struct EffectLog {
     pub omitted: Vec<UncheckedRequest>,
 }
 
-/// A rule for the effect of a write. The book's page "Verdicts" defines them.
+/// A rule for the effect of a write. The book's page "Effects of writes" defines them.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -128,13 +128,13 @@ pub struct FieldUpdate {
 /// Items at each stage of a flow, which were read before and after faults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct KeptItems {
-    /// The writes of the flow.
+    /// The writes for which these items decide the rule.
     pub writes: Vec<String>,
     pub changes: Vec<ReadChange>,
     /// After a deployment, the changes of fields that the flow did not send. They are not violations.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<ReadChange>,
-    /// The places that also change in as much time without faults.
+    /// The places that have the same changes in as much time without faults.
     pub control: BTreeSet<ReadPlace>,
     /// The last read before the faults and the last one after them, as indices into the record's `requests`.
     pub reads: [usize; 2],

@@ -68,6 +68,28 @@ fn recorded_failure_and_expiry_are_not_violations() {
 
 #[test]
 #[needs(GUESTS, PYTHON)]
+fn kept_item_is_read_by_its_generated_key_and_an_unread_write_is_not_checked() {
+    let flow = "    flow:
+      - put: {url: '/products/k${id}', json: {name: desk}}
+      - put: {url: /products/unread, json: {name: desk}}
+      - get: /products/k${id}
+phases: [{phase: kill, for: 2s, steps: [{kill: api, for: 1s}]}]";
+    for (bug, status, part) in [
+        ("volatile", 1, "the resource removed"),
+        ("none", 0, "that PUT /products/unread is durable: no read of a kept item"),
+    ] {
+        let project = project("key", bug);
+        write(
+            &project,
+            "shop.yaml",
+            &(SCENARIO.split("    flow:").next().unwrap().to_owned() + flow),
+        );
+        assert_contains(&run_unwrapped(&project, "run shop.yaml", status), &[part]);
+    }
+}
+
+#[test]
+#[needs(GUESTS, PYTHON)]
 #[ignore = "takes half a minute"]
 fn race_is_found_from_examples_and_can_be_accepted() {
     let project = project("examples", "race");

@@ -108,7 +108,7 @@ pub(super) struct ScenarioRun<'a> {
     branch: branch::BranchState,
     experiments: Vec<Experiment>,
     flows: Vec<effects::CheckedFlow<'a>>,
-    kept: Vec<effects::Kept<'a>>,
+    durability: effects::Durability<'a>,
     effects: EffectLog,
     /// When the faults were healed, during an ending. It remains set if an experiment ends the run.
     healed_us: Option<u64>,
@@ -152,7 +152,7 @@ impl<'a> ScenarioRun<'a> {
             branch: branch::BranchState::new(runner),
             experiments: Vec::new(),
             flows: effects::CheckedFlow::all(runner, clients, recorder),
-            kept: Vec::new(),
+            durability: effects::Durability::default(),
             effects: EffectLog::default(),
             healed_us: None,
             quiet_period_us: None,
@@ -204,7 +204,9 @@ impl<'a> ScenarioRun<'a> {
         self.end_scenario(timeline).await;
         self.run_errors.extend(workload_results.await);
         let rules = self.runner.rules();
-        if self.end(Ending::Run, &rules).await && !self.kept.is_empty() && !self.has_failed(&rules)
+        if self.end(Ending::Run, &rules).await
+            && self.durability.has_items()
+            && !self.has_failed(&rules)
         {
             self.read_kept_items().await;
         }

@@ -14,7 +14,9 @@ use squall_host::{Host, Mutex, Program, ProgramInfo, Shutdown};
 use squall_record::trial::WriteReply;
 use squall_record::{HttpResult, Outcome};
 use squall_scenario::file::ScenarioClient;
-use squall_scenario::file::client::{BodyTemplate, FlowRequest, FlowStep, read_or_write_name};
+use squall_scenario::file::client::{
+    BodyTemplate, FlowRequest, FlowStep, HttpUrl, read_or_write_name,
+};
 use squall_scenario::file::generate::ID_VARIABLE;
 use squall_scenario::is_credential_name;
 use tokio::time::sleep;
@@ -163,7 +165,6 @@ impl Sender<'_> {
     async fn log_in(&mut self) -> Option<()> {
         let mut variables = self.state.account.clone().unwrap_or_else(|| self.new_values());
         let is_repeated = self.state.account.is_some();
-        let mut captured = Variables::new();
         let mut has_succeeded = true;
         for request in self.client.login.iter().filter_map(FlowStep::request) {
             let (_, attempt) = self.flow.send(request, &variables, &mut self.state.session).await;
@@ -171,12 +172,14 @@ impl Sender<'_> {
             has_succeeded = attempt.accepted.is_ok();
             let values =
                 attempt.accepted.map(|it| it.captured).ok().or(is_repeated.then(Variables::new))?;
-            variables.extend(values.clone());
-            captured.extend(values);
+            variables.extend(values);
         }
 
+        // A later login may create another item, such as a cart. The reads must keep showing the first.
+        let first = self.state.account.take().into_iter().flatten();
+        variables.extend(first.filter(|(name, _)| self.is_in_read(name, HttpUrl::path_only)));
         self.state.account = Some(variables);
-        self.state.session.login = has_succeeded.then_some(captured);
+        self.state.session.login = has_succeeded.then(Variables::new);
         has_succeeded.then_some(())
     }
 
@@ -189,8 +192,7 @@ impl Sender<'_> {
                     continue;
                 }
             };
-            let values = self.new_values();
-            self.state.items[item].extend(values);
+            self.renew_values(item);
             let variables = self.variables(item);
             // An earlier step has failed. The request could change an item of another user.
             if !self.can_send(request, &variables) {
@@ -204,8 +206,7 @@ impl Sender<'_> {
         }
 
         // The copies of the next write have the same values.
-        let values = self.new_values();
-        self.state.items[item].extend(values);
+        self.renew_values(item);
         Some(())
     }
 
@@ -217,8 +218,10 @@ impl Sender<'_> {
     ) -> Option<()> {
         let variables = self.variables(0);
         let mut reads = self.client.flow.iter().filter_map(FlowStep::observation);
-        let warm_up = reads.rfind(|it| self.can_send(it, &variables));
-        if let Some(read) = warm_up.filter(|_| copies > 1) {
+        let warm_up = reads
+            .rfind(|it| it.url.origin() == request.url.origin() && self.can_send(it, &variables));
+        // Copies with an interval overlap because of a step, which a read must not trigger.
+        if let Some(read) = warm_up.filter(|_| copies > 1 && interval.is_zero()) {
             self.send_copies(read, &variables, copies, Duration::ZERO).await;
         }
 
@@ -308,12 +311,13 @@ impl Sender<'_> {
 
     async fn read(&mut self, is_final: bool) -> Option<()> {
         let mut requests = Vec::<(&FlowRequest, usize, String)>::new();
-        for read in self.client.flow.iter().filter_map(FlowStep::observation) {
+        for (number, read) in self.client.flow.iter().filter_map(FlowStep::observation).enumerate()
+        {
             for item in 0..self.state.items.len() {
                 let variables = self.variables(item);
                 // The key has no credential, which another login would change.
                 let text = Scope { variables: &self.state.items[item], environment: None };
-                let text = format!("{} {}", read.url.origin(), request_text(text, read));
+                let text = format!("{number} {}", request_text(text, read));
                 if self.can_send(read, &variables) && requests.iter().all(|it| it.2 != text) {
                     requests.push((read, item, text));
                 }
@@ -359,6 +363,20 @@ impl Sender<'_> {
         values.insert(ID_VARIABLE.to_owned(), (FIRST_ID + self.state.id_count).into());
         self.state.id_count += 1;
         values
+    }
+
+    /// Generates new values for an item, except those by which a read finds it.
+    fn renew_values(&mut self, item: usize) {
+        let mut values = self.new_values();
+        let old = &self.state.items[item];
+        values.retain(|name, _| !old.contains_key(name) || !self.is_in_read(name, |url| &url.path));
+        self.state.items[item].extend(values);
+    }
+
+    /// Returns true if that `part` of a read's URL has the variable.
+    fn is_in_read(&self, name: &str, part: fn(&HttpUrl) -> &str) -> bool {
+        let mut reads = self.client.flow.iter().filter_map(FlowStep::observation);
+        reads.any(|it| part(&it.url).contains(&format!("${{{name}}}")))
     }
 
     fn variables(&self, item: usize) -> Variables {

@@ -57,7 +57,7 @@ def api(method, path, body):
             order(body["product"])
         return 201, {}
     if method == "PUT" and BUG == "volatile":
-        cache[key] = {**call("GET /items")[key], **body}
+        cache[key] = {**call("GET /items").get(key, {}), **body}
         return 200, {}
     if method == "PUT":
         call("POST /product", [key, body])
@@ -67,7 +67,7 @@ def api(method, path, body):
     if path == "/orders":
         return 200, [it for it in items.values() if "status" in it]
     if key not in items:
-        return 404, {}
+        return (200, cache[key]) if key in cache else (404, {})
     if BUG == "expiry":
         return 200, {**items[key], "is_new": time.time() < items[key]["created"] + 6}
     return 200, cache.setdefault(key, items[key]) if BUG == "stale" else cache.get(key, items[key])

@@ -4,9 +4,11 @@ mod calls;
 mod kept;
 mod trials;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use serde_json::Value;
 use squall_container::hosts::HostId;
 use squall_effects::Snapshot;
 use squall_record::{HttpResult, UncheckedRequest};
@@ -19,7 +21,7 @@ use tokio::time::{Instant, sleep};
 use super::{STEP_TIMEOUT, ScenarioRun};
 use crate::Runner;
 
-pub(super) use kept::Kept;
+pub(super) use kept::Durability;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -39,6 +41,15 @@ pub(super) struct CheckedFlow<'a> {
     host: HostId,
     user: FlowUser,
     lag: Duration,
+}
+
+/// The result of some steps of a flow.
+#[derive(Default)]
+struct SentSteps {
+    /// The bodies of the writes.
+    bodies: Vec<Value>,
+    /// The positions of the steps that the server has rejected.
+    rejected: BTreeSet<usize>,
 }
 
 impl<'a> CheckedFlow<'a> {
@@ -72,34 +83,35 @@ impl ScenarioRun<'_> {
         self.run_until(sleep(time)).await;
     }
 
-    /// Runs steps of the flow, and returns the result of the last with the bodies of all. Fails if one whose values are needed does.
+    /// Runs steps of the flow. Fails if one whose values are needed does.
     async fn run_steps(
         &mut self,
         flow: &CheckedFlow<'_>,
         item: usize,
         steps: Range<usize>,
-    ) -> Option<ActionResult> {
-        let mut result = self.act(flow, UserAction::Run { item, steps: 0..0 }).await;
-        let mut bodies = Vec::new();
+    ) -> Option<SentSteps> {
+        self.act(flow, UserAction::Run { item, steps: 0..0 }).await;
+        let mut sent = SentSteps::default();
         for position in steps.filter(|it| flow.client.flow[*it].observation().is_none()) {
             let is_needed =
                 flow.client.flow[position].request().is_some_and(|it| !it.capture.is_empty());
             for attempt in 1..=ATTEMPTS_MAX {
-                result =
+                let result =
                     self.act(flow, UserAction::Run { item, steps: position..position + 1 }).await;
                 // The first rejection may be that of a session that has ended.
                 let is_rejected =
                     result.replies.iter().any(|it| matches!(it.result, HttpResult::Status(..429)));
                 if result.has_succeeded || (is_rejected && attempt > 1 && !is_needed) {
+                    sent.rejected.extend((!result.has_succeeded).then_some(position));
+                    sent.bodies.extend(result.bodies);
                     break;
                 } else if attempt == ATTEMPTS_MAX {
                     return None;
                 }
                 self.pause(SECOND * attempt as u32).await;
             }
-            bodies.append(&mut result.bodies);
         }
-        Some(ActionResult { bodies, ..result })
+        Some(sent)
     }
 
     /// Sends all reads, until none has an error. After a fault, that may take as long as a recovery.

@@ -90,7 +90,7 @@ impl ScenarioRun<'_> {
             && self.end(Ending::Experiment, &rules.clone().with_short_quiet()).await)
             || self.end(Ending::Experiment, &rules).await;
         // The explanation of a lost write is better than that of a changed item.
-        if has_ended && !self.kept.is_empty() && !self.has_failed(&rules) {
+        if has_ended && self.durability.has_items() && !self.has_failed(&rules) {
             self.read_kept_items().await;
         }
         let record = self.record_so_far();

@@ -26,7 +26,7 @@ const KUBERNETES_KILLED_MAX: usize = 1;
 const SYNCS_PER_COMMIT: u32 = 4;
 
 /// The first words of the calls that store nothing. They are the last to be tested, and only lose their response.
-const READS: [&str; 16] = [
+const READS: [&str; 14] = [
     "SELECT",
     "SHOW",
     "GET",
@@ -41,9 +41,10 @@ const READS: [&str; 16] = [
     "RESET",
     "DISCARD",
     "DEALLOCATE",
-    "CLIENT",
-    "HELLO",
 ];
+
+/// The first words of the calls with which a service stores a write in an SQL server.
+const SQL_WRITES: [&str; 4] = ["INSERT", "UPDATE", "DELETE", "COMMIT"];
 
 /// A caller or a callee that differs between samples.
 const ANY: &str = "*";
@@ -148,10 +149,14 @@ pub(super) fn plan(
     settings: &TrialSettings,
 ) -> (Vec<PlannedTrial>, Vec<String>) {
     let storing = storing_services(calls, &settings.client);
-    let calls = Vec::from_iter(calls.iter().filter(|it| it.caller != settings.client).cloned());
+    // The client follows a redirect. The reads of that page are not calls of the write.
+    let page = calls.iter().position(|it| it.caller == settings.client && it.is_read());
+    let (own, later) = calls.split_at(page.unwrap_or(calls.len()));
+    let calls = own.iter().chain(later.iter().filter(|it| !it.is_in_request || !it.is_read()));
+    let calls = Vec::from_iter(calls.filter(|it| it.caller != settings.client).cloned());
     let mut ranked = Vec::from_iter(calls.iter().rev());
     ranked.sort_by_key(|it| it.is_read());
-    let mut omitted = Vec::from_iter(omit(&mut ranked, CALLS_MAX, "faults"));
+    let mut omitted = Vec::from_iter(omit(&mut ranked, CALLS_MAX, "races and faults"));
     let tested = calls.iter().filter(|it| ranked.contains(it));
 
     // At a read or within a transaction, every fault leaves the same data as a lost response.
@@ -196,13 +201,16 @@ pub(super) fn plan(
     (all, omitted)
 }
 
-/// Returns the services that receive the write over HTTP and do not pass it on, as one with SQLite.
+/// Returns the services that may store the write in their own files, as with SQLite: those that receive it over HTTP,
+/// and neither forward it nor write to an SQL server.
 fn storing_services<'a>(calls: &'a [WriteCall], client: &str) -> BTreeSet<&'a str> {
     let writes =
         calls.iter().filter(|it| !it.is_read() && (it.is_in_request || it.caller == client));
-    let callees =
-        writes.clone().filter(|it| it.message.contains(" /")).map(|it| it.callee.as_str());
-    callees.filter(|name| writes.clone().all(|it| it.caller != *name)).collect()
+    let requests = writes.clone().filter(|request| {
+        let mut made = writes.clone().filter(|it| it.caller == request.callee);
+        request.is_http() && !made.any(|it| it.message == request.message || it.is_sql_write())
+    });
+    requests.map(|it| it.callee.as_str()).collect()
 }
 
 fn kill_at_sync(service: &str, nth: u32, settings: &TrialSettings) -> PlannedTrial {
@@ -279,6 +287,14 @@ impl WriteCall {
 
     fn is_read(&self) -> bool {
         self.message.split(' ').next().is_some_and(|word| READS.contains(&word))
+    }
+
+    fn is_sql_write(&self) -> bool {
+        !self.is_http() && SQL_WRITES.iter().any(|word| self.message.starts_with(word))
+    }
+
+    fn is_http(&self) -> bool {
+        self.message.contains(" /")
     }
 
     fn name(&self) -> String {

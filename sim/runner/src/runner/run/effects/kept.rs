@@ -1,9 +1,9 @@
 //! Keeps an item at each stage of a flow during faults, and reads them again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use squall_effects::{Snapshot, split_by_sent};
+use squall_effects::{KeptControl, Snapshot, decided_writes, split_by_sent};
 use squall_record::WriteRule;
 use squall_record::trial::{KeptItems, ReadChange, ReadPlace};
 use squall_scenario::file::client::WriteKind;
@@ -14,98 +14,143 @@ use super::{CheckedFlow, SECOND, SETTLE_MIN};
 use crate::runner::run::ScenarioRun;
 use crate::runner::run::quiet_period::Load;
 
+/// The state of the rule `durable` in a run.
+#[derive(Default)]
+pub(in crate::runner::run) struct Durability<'a> {
+    kept: Vec<Kept<'a>>,
+    /// The places that each write changes.
+    effects: BTreeMap<String, BTreeSet<ReadPlace>>,
+    /// What has changed in one control would change in the next.
+    control: KeptControl,
+}
+
 /// The items of one flow.
-pub(in crate::runner::run) struct Kept<'a> {
+struct Kept<'a> {
     flow: CheckedFlow<'a>,
     /// The reads before the items were created, and after each stage.
     history: Vec<Snapshot>,
     /// The bodies of the writes.
     sent: Vec<Value>,
+    /// The positions of the writes that the server has rejected for all items.
+    rejected: BTreeSet<usize>,
     since: Instant,
+}
+
+impl Durability<'_> {
+    pub(in crate::runner::run) fn has_items(&self) -> bool {
+        !self.kept.is_empty()
+    }
+
+    fn explains(&self, changes: &[ReadChange]) -> bool {
+        changes.iter().all(|it| self.control.explains(it))
+    }
 }
 
 impl<'a> ScenarioRun<'a> {
     /// Creates the items, if `phases` have a fault that must not change them.
     pub(in crate::runner::run) async fn keep_items(&mut self, phases: &[ScenarioPhase]) {
-        let mut faults = self.runner.scenario.steps().filter_map(|it| it.action.fault());
-        let may_change = faults.any(Fault::can_corrupt_data);
         let has_fault = phases.iter().flat_map(|it| &it.steps).any(|it| it.action.is_fault());
-        if may_change || !has_fault || !self.kept.is_empty() {
+        if !has_fault || self.durability.has_items() {
             return;
         }
 
+        let mut faults = self.runner.scenario.steps().filter_map(|it| it.action.fault());
+        let may_change = faults.any(Fault::can_corrupt_data);
         for flow in self.flows.clone() {
-            match self.create_items(&flow).await {
-                Some(kept) => self.kept.push(kept),
-                None => self.omit_durability(&flow, "a request failed before the fault"),
+            if may_change {
+                self.omit_durability(&flow, &[], "a step of the scenario can damage files");
+            } else if let Some(kept) = self.create_items(&flow).await {
+                self.durability.kept.push(kept);
+            } else {
+                self.omit_durability(&flow, &[], "a request failed before the fault");
             }
         }
     }
 
     /// Reads the kept items, and adds the result to the record.
     pub(in crate::runner::run) async fn read_kept_items(&mut self) {
-        for kept in std::mem::take(&mut self.kept) {
-            match self.compare_kept(&kept).await {
-                Some(items) => self.effects.kept.push(items),
-                None => self.omit_durability(&kept.flow, "a request failed after the fault"),
+        for kept in std::mem::take(&mut self.durability.kept) {
+            let Some(items) = self.compare_kept(&kept).await else {
+                self.omit_durability(&kept.flow, &[], "a request failed after the fault");
+                continue;
+            };
+            let reason = if self.durability.explains(&items.changes) {
+                "no read of a kept item shows its effect"
+            } else {
+                "a kept item has changed in another way"
+            };
+            self.omit_durability(&kept.flow, &items.writes, reason);
+            self.effects.kept.push(items);
+        }
+    }
+
+    fn omit_durability(&mut self, flow: &CheckedFlow<'_>, except: &[String], reason: &str) {
+        for (_, write) in flow.client.checked_writes() {
+            if !except.contains(&write) {
+                self.omit(format!("that {}", WriteRule::Durable.check_name(&write)), reason);
             }
         }
     }
 
-    fn omit_durability(&mut self, flow: &CheckedFlow<'_>, reason: &str) {
-        for (_, write) in flow.client.checked_writes() {
-            self.omit(format!("that {}", WriteRule::Durable.check_name(&write)), reason);
-        }
-    }
-
     async fn compare_kept(&mut self, kept: &Kept<'a>) -> Option<KeptItems> {
-        // What has changed in one control would change in the next.
-        let mut control =
-            BTreeSet::from_iter(self.effects.kept.iter().flat_map(|it| it.control.clone()));
         let deadline = Instant::now() + kept.flow.lag;
         let mut delay = SECOND;
-        let items = loop {
+        let mut items = loop {
             let items = self.read_changes(kept).await?;
-            if items.changes.iter().all(|it| control.contains(&it.place))
-                || Instant::now() >= deadline
-            {
+            if self.durability.explains(&items.changes) || Instant::now() >= deadline {
                 break items;
             }
             self.pause(delay.min(deadline - Instant::now())).await;
             delay *= 2;
         };
+        self.run_control(kept, &items.changes).await?;
 
-        self.run_control(kept, &items.changes, &mut control).await?;
-        let writes = kept.flow.client.checked_writes().into_iter().map(|(_, name)| name).collect();
-        Some(KeptItems { writes, control, ..items })
+        let writes = kept.flow.client.checked_writes().into_iter();
+        let effects =
+            writes.filter(|it| !kept.rejected.contains(&it.0)).filter_map(|(_, write)| {
+                let places = self.durability.effects.get(&write)?.clone();
+                Some((write, places))
+            });
+        items.control = self.durability.control.explained_places(&items.changes);
+        items.writes = decided_writes(&items, &effects.collect());
+        Some(items)
     }
 
     /// Keeps new items under load and without faults, until they have had the same `changes` or are as old as `kept`.
-    async fn run_control(
-        &mut self,
-        kept: &Kept<'a>,
-        changes: &[ReadChange],
-        changed: &mut BTreeSet<ReadPlace>,
-    ) -> Option<()> {
-        let is_explained =
-            |changed: &BTreeSet<_>| changes.iter().all(|it| changed.contains(&it.place));
-        if is_explained(changed) {
+    async fn run_control(&mut self, kept: &Kept<'a>, changes: &[ReadChange]) -> Option<()> {
+        if self.durability.explains(changes) {
             return Some(());
         }
 
         let duration = kept.since.elapsed();
         let control = self.create_items(&kept.flow).await?;
-        while !is_explained(changed) && control.since.elapsed() < duration {
+        while !self.durability.explains(changes) && control.since.elapsed() < duration {
             let elapsed = control.since.elapsed();
             self.run_load(
                 Load::Reduced,
                 elapsed.max(SETTLE_MIN).min(duration.saturating_sub(elapsed)),
             )
             .await;
-            changed
-                .extend(self.read_changes(&control).await?.changes.into_iter().map(|it| it.place));
+            let items = self.read_changes(&control).await?;
+            self.durability.control.add(items.changes);
         }
         Some(())
+    }
+
+    /// Runs the flow with reads after each write, to find the places that it changes.
+    async fn measure_effects(&mut self, flow: &CheckedFlow<'a>) -> Option<()> {
+        flow.user.begin(1);
+        let mut before = self.read_all(flow).await?;
+        let mut next = 0;
+        for (position, write) in flow.client.checked_writes() {
+            self.run_steps(flow, 0, next..position + 1).await?;
+            self.pause(SETTLE_MIN).await;
+            let after = self.read_all(flow).await?;
+            let places = before.changes(&after).into_iter().map(|it| it.place);
+            self.durability.effects.entry(write).or_default().extend(places);
+            (before, next) = (after, position + 1);
+        }
+        self.run_steps(flow, 0, next..flow.client.flow.len()).await.map(drop)
     }
 
     async fn read_changes(&mut self, kept: &Kept<'a>) -> Option<KeptItems> {
@@ -123,6 +168,11 @@ impl<'a> ScenarioRun<'a> {
     /// Runs the flow up to its first update, up to its first delete, and to its end.
     async fn create_items(&mut self, flow: &CheckedFlow<'a>) -> Option<Kept<'a>> {
         let writes = flow.client.checked_writes();
+        if writes.len() > 1 && writes.iter().any(|it| !self.durability.effects.contains_key(&it.1))
+        {
+            self.measure_effects(flow).await?;
+        }
+
         let first =
             |kind| writes.iter().skip(1).map(|it| it.0).find(|it| flow.kind(*it) == Some(kind));
         let end = flow.client.flow.len();
@@ -134,17 +184,25 @@ impl<'a> ScenarioRun<'a> {
         flow.user.begin(ends.len());
         let mut history = vec![self.read_all(flow).await?];
         let mut sent = Vec::new();
+        let mut rejected = BTreeSet::from_iter(0..end);
         for (item, end) in ends.into_iter().enumerate() {
-            sent.extend(self.run_steps(flow, item, 0..end).await?.bodies);
+            let steps = self.run_steps(flow, item, 0..end).await?;
+            rejected.retain(|it| *it >= end || steps.rejected.contains(it));
+            sent.extend(steps.bodies);
         }
         if let Some(delete) = delete {
             self.pause(SETTLE_MIN).await;
             history.push(self.read_all(flow).await?);
-            self.run_steps(flow, 0, delete..end).await?;
+            let steps = self.run_steps(flow, 0, delete..end).await?;
+            rejected.retain(|it| *it < delete || steps.rejected.contains(it));
         }
 
         self.pause(SETTLE_MIN).await;
         history.push(self.read_all(flow).await?);
-        Some(Kept { flow: flow.clone(), history, sent, since: Instant::now() })
+        if let ([(_, write)], [before, after]) = (&writes[..], &history[..]) {
+            let places = before.changes(after).into_iter().map(|it| it.place);
+            self.durability.effects.insert(write.clone(), places.collect());
+        }
+        Some(Kept { flow: flow.clone(), history, sent, rejected, since: Instant::now() })
     }
 }

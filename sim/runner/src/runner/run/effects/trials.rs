@@ -13,7 +13,7 @@ use squall_record::trial::{
 use squall_record::{HttpResult, Name, Outcome, WriteRule};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::file::client::{FlowStep, WriteKind, read_or_write_name};
-use squall_scenario::file::length::TRIALS_MAX;
+use squall_scenario::file::length::{QUEUED_LAG, TRIALS_MAX};
 use squall_workload::client::{ActionResult, UserAction};
 use tokio::time::{Instant, sleep_until};
 
@@ -29,14 +29,11 @@ const WATCH: Duration = Duration::from_secs(16);
 /// How long the record of a failure is observed, because it may be a step towards the effect.
 const OUTCOME_TIME: Duration = Duration::from_secs(8);
 
-/// Status 202 does not specify when a write is applied. Queues commonly deliver a job again after up to an hour.
-const QUEUED_LAG: Duration = Duration::from_mins(70);
-
 /// How often a trial with a violation is repeated, until the violation occurs again.
 const REPEATS_MAX: usize = 3;
 
 /// How often the reads must show an update in a row, because each replica may have its own cache.
-const VISIBLE_READS: usize = 3;
+const VISIBLE_READS: usize = 4;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -55,17 +52,22 @@ struct Trials<'r, 'a> {
 }
 
 impl<'a> ScenarioRun<'a> {
-    /// Makes the trials of the write with this name, and adds them to the record.
+    /// Makes the trials of the write with this name in each flow that has it, and adds them to the record.
     pub(in crate::runner::run) async fn try_write(&mut self, name: &str) {
-        let found = self.flows.iter().find_map(|flow| {
+        let found = Vec::from_iter(self.flows.iter().filter_map(|flow| {
             let (position, _) = flow.client.checked_writes().into_iter().find(|it| it.1 == name)?;
             Some((flow.clone(), position))
-        });
-        let Some((flow, position)) = found else {
+        }));
+        if found.is_empty() {
             let why = format!("no client with `effects` has the write `{name}`");
-            return self.run_errors.push(Check::EveryStepIsDone.no_answer(why));
-        };
+            self.run_errors.push(Check::EveryStepIsDone.no_answer(why));
+        }
+        for (flow, position) in found {
+            self.make_trials(name, flow, position).await;
+        }
+    }
 
+    async fn make_trials(&mut self, name: &str, flow: CheckedFlow<'a>, position: usize) {
         let is_delete = flow.kind(position) == Some(WriteKind::Delete);
         let mut trials = Trials {
             log: WriteTrials { write: name.to_owned(), is_delete, ..WriteTrials::default() },
@@ -106,7 +108,7 @@ impl Trials<'_, '_> {
             return Some(());
         }
 
-        let mut exhausted = None;
+        let mut exhausted = BTreeSet::new();
         let mut missed = Vec::new();
         for planned in self.plan() {
             if Instant::now() > deadline {
@@ -115,16 +117,16 @@ impl Trials<'_, '_> {
                     "they exceed the time limit",
                 );
                 break;
-            } else if planned.storing.is_some() && planned.storing == exhausted {
+            } else if planned.storing.as_ref().is_some_and(|it| exhausted.contains(it)) {
                 continue;
             }
             if self.make_and_confirm(&planned).await? {
                 continue;
             }
 
-            exhausted = planned.storing;
-            if exhausted.is_none() {
-                missed.push(planned.condition);
+            match planned.storing {
+                Some(service) => _ = exhausted.insert(service),
+                None => missed.push(planned.condition),
             }
         }
         self.omit_trials("their call did not occur", &missed);
@@ -455,11 +457,12 @@ impl Trials<'_, '_> {
             let found = WriteModel::new(&self.log).evaluate(self.log.trials.last()?);
             let limit = match found {
                 TrialResult::Stale | TrialResult::WrongEffect => lag,
+                TrialResult::Unfinished => self.flow.lag,
                 TrialResult::OtherOutcome => OUTCOME_TIME,
                 TrialResult::Right if is_calibration && !self.has_changes() => lag,
                 _ if is_calibration
                     && !self.log.updates.is_empty()
-                    && right_reads < VISIBLE_READS =>
+                    && right_reads + 1 < VISIBLE_READS =>
                 {
                     right_reads += 1;
                     continue;

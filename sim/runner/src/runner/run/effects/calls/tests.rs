@@ -76,7 +76,7 @@ fn limits_name_the_calls_that_they_omit() {
     let sample = Vec::from_iter(messages.map(|it| call("api", &it, "", "POST /t")));
     let (all, omitted) = conditions(&calls_of(&sample), false);
 
-    assert_eq!(omitted[0], "the limit of 16 calls omits faults at its first 2 reads");
+    assert_eq!(omitted[0], "the limit of 16 calls omits races and faults at its first 2 reads");
     assert!(
         omitted[1].contains("kills at `SET a`") && omitted[1].ends_with("`SET n`"),
         "{omitted:?}"
@@ -92,5 +92,14 @@ fn service_that_stores_a_write_itself_is_killed_at_its_syncs() {
         all.into_iter().find(|it| it.contains("sync") || it.contains("user"))
     };
     assert_eq!(kills(std::slice::from_ref(&request)).unwrap(), "api is killed after sync 1");
-    assert_eq!(kills(&[call("api", "SET a", "", "POST /t"), request]), None);
+    assert!(kills(&[call("api", "DEL cache", "", "POST /t"), request.clone()]).is_some());
+    assert_eq!(kills(&[call("api", "INSERT a", "", "POST /t"), request]), None);
+}
+
+#[test]
+fn reads_of_the_page_after_a_redirect_are_not_tested() {
+    let page = [call("user", "GET /done", "", ""), call("api", "SELECT b", "", "GET /done")];
+    let sample = [&[call("api", "SELECT a", "", "POST /t")], &page[..]].concat();
+    let all = conditions(&calls_of(&sample), true).0.join("; ");
+    assert!(all.contains("SELECT a") && !all.contains("SELECT b"), "{all}");
 }
