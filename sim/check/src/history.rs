@@ -30,7 +30,7 @@ pub const MISSING_METRIC: &str = "missing";
 /// Runs `checker` on the operations that have one of `functions` and were reported by a client or
 /// container that matches `of`. An empty `of` matches all.
 ///
-/// An inconclusive result blames the last operation of each source, if that has not succeeded.
+/// An inconclusive result blames the last unsuccessful request of each source.
 pub fn check_history(
     run: &RunRecord,
     of: &SingleOrMany<String>,
@@ -40,18 +40,21 @@ pub fn check_history(
     let mut result =
         decide(run, &of.0, functions, checker).unwrap_or_else(InvariantResult::inconclusive);
     if result.passed.is_none() {
-        let reported = run.requests.iter().enumerate().filter(|(_, it)| it.operation.is_some());
-        let mut last = BTreeMap::from_iter(reported.map(|(index, it)| (it.client.as_str(), index)));
-        last.retain(|name, index| {
-            is_source(run, name, &of.0) && run.requests[*index].classify() != Outcome::Ok
-        });
+        let sources = sources(run, &of.0);
+        let failed = run.requests.iter().enumerate().filter(|(_, it)| it.classify() != Outcome::Ok);
+        let mut last = BTreeMap::from_iter(failed.map(|(index, it)| (it.client.as_str(), index)));
+        last.retain(|name, _| sources.contains(name));
         result.blames = last.into_values().collect();
     }
     Ok(result)
 }
 
-fn is_source(run: &RunRecord, name: &str, of: &[String]) -> bool {
-    of.is_empty() || of.iter().any(|pattern| is_called(run, name, pattern))
+/// Returns the clients and containers that have reported an operation, and match `of`.
+fn sources<'a>(run: &'a RunRecord, of: &[String]) -> BTreeSet<&'a str> {
+    let reported = run.requests.iter().filter(|one| one.operation.is_some());
+    let mut all = BTreeSet::from_iter(reported.map(|one| one.client.as_str()));
+    all.retain(|name| of.is_empty() || of.iter().any(|pattern| is_called(run, name, pattern)));
+    all
 }
 
 fn decide(
@@ -92,10 +95,7 @@ fn select<'a>(
     of: &[String],
     functions: &[&str],
 ) -> Result<History<'a>, String> {
-    let reported = run.requests.iter().filter(|one| one.operation.is_some());
-    let all: BTreeSet<&str> = reported.map(|one| one.client.as_str()).collect();
-    let mut clients = all.clone();
-    clients.retain(|name| is_source(run, name, of));
+    let (all, clients) = (sources(run, &[]), sources(run, of));
     if all.is_empty() {
         let f = functions.first().unwrap_or(&"read");
         return Err(format!(

@@ -59,6 +59,8 @@ pub struct Decision {
     pub truncated: Vec<usize>,
     /// The declared checks without an answer that are listed as not checked instead, as such indices.
     pub unchecked: Vec<usize>,
+    /// The requests that are no longer sent, because an earlier step of their flow has an accepted failure.
+    pub unsent: Vec<String>,
     /// Describes a deployment that takes the system down for much longer than a redeploy.
     pub slow: Option<String>,
     /// See [`Summary::exits`].
@@ -113,6 +115,7 @@ pub fn decide(rules: &Rules, record: &RunRecord, controls: &Controls) -> Result<
                 decision.checks.extend(others);
                 if row.check == Check::RequestsKeepWorking {
                     decision.unchecked = deployment::unanswerable_checks(&run, &accepted);
+                    decision.unsent = deployment::unsent_requests(&run, &accepted);
                 }
             }
             CheckResult::NoAnswer(why) => decision.checks.push(row.check.no_answer(why)),
@@ -197,6 +200,11 @@ pub fn apply<E>(
         let check = invariants.remove(index);
         let reason = format!("it has no answer after an accepted failure: {}", check.detail);
         scope.unchecked.push(UncheckedRequest::new(format!("`{}`", check.name), reason));
+    }
+    let reason = "its flow ends at an accepted failure; remove that request from the examples";
+    scope.unchecked.extend(decision.unsent.iter().map(|it| UncheckedRequest::new(it, reason)));
+    if decision.verdict != Verdict::Passed {
+        scope.unchecked.retain(|it| it.reason != UncheckedRequest::AFTER_FAILURE);
     }
     if let Some(text) = decision.slow {
         match experiments.last_mut() {

@@ -50,6 +50,9 @@ pub(crate) fn run(args: &mut RunArgs, context: &Context) -> CommandResult {
             let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
+        PlatformKind::Docker if !cfg!(feature = "docker") => {
+            return Err(bad_input(crate::platform::NO_DOCKER));
+        }
         PlatformKind::Docker | PlatformKind::Kubernetes => Target::Real,
     };
     let open = || {

@@ -21,7 +21,7 @@ pub(crate) fn describe(found: &Discovery, written: &Scenario) -> String {
         summary.extend(written.description.iter().map(|it| it.replace('\n', " ")));
     }
     if found.has_examples || !written.has_own_load() {
-        summary.push(requests(found));
+        summary.push(requests(found, written));
     }
     if !written.clients.is_empty() {
         let names = written.clients.iter().map(|it| it.name.as_str());
@@ -62,12 +62,14 @@ pub(crate) fn describe(found: &Discovery, written: &Scenario) -> String {
 }
 
 /// Returns `Writes with POST /orders, reads with GET /orders.`
-fn requests(found: &Discovery) -> String {
+fn requests(found: &Discovery, written: &Scenario) -> String {
     let collections = &found.workload.collections;
     let mut flow = found.workload.flow_writes.clone();
     flow.dedup();
     if flow.len() > collections.len() {
-        return format!("Checks the effects of {}.", list_names(flow.into_iter(), NAMED_MAX));
+        // An upgrade has no trials.
+        let verb = if written.system.version.is_some() { "Sends" } else { "Checks the effects of" };
+        return format!("{verb} {}.", list_names(flow.into_iter(), NAMED_MAX));
     }
     let writes = list_names(collections.iter().map(|(write, _)| &**write), NAMED_MAX);
     let reads = list_names(collections.iter().map(|(_, read)| &**read), NAMED_MAX);

@@ -143,15 +143,24 @@ impl Upgrade<'_> {
     }
 
     /// Kills a datastore after its first sync during an upgrade, which is then repeated. Without load, that sync is
-    /// usually the first commit of a migration.
+    /// usually the first commit of a migration. A restart of the changed services repeats one that runs at their start.
     fn interrupted(&self, planner: &ExperimentPlanner<'_>) -> Vec<ScenarioPhase> {
         let all = planner.targets().into_iter().map(|it| it.unit);
         let all = all.filter(|unit| self.is_simulated && self.plan.outline.runs_guest(unit));
         let (datastores, others): (Vec<_>, Vec<_>) =
             all.partition(|unit| self.found.datastores.contains_key(&unit.name));
-        let changed = others
-            .into_iter()
-            .filter(|unit| datastores.is_empty() && self.plan.outline.changed.contains(&unit.name));
+        let changed = others.into_iter().filter(|it| self.plan.outline.changed.contains(&it.name));
+        let mut restarted = Vec::from_iter(changed.clone().map(|it| it.name.clone()));
+        let next = self.plan.versions.iter().filter_map(|it| it.compose());
+        restarted
+            .retain(|name| next.clone().all(|it| it.services.iter().any(|it| it.name == *name)));
+        let changed = changed.filter(|_| datastores.is_empty());
+        // The second deployment repeats a job, and a rolling update starts the new version once for each replica.
+        let has_job = self.plan.outline.units.iter().any(|it| {
+            (it.is_job || self.found.completed_jobs.contains(&it.name))
+                && self.plan.outline.changed.contains(&it.name)
+        });
+        let needs_restart = planner.is_compose() && !has_job && !restarted.is_empty();
 
         let experiments = datastores.iter().copied().chain(changed).take(NAMED_MAX).map(|unit| {
             let sync = SyscallPattern {
@@ -175,8 +184,22 @@ impl Upgrade<'_> {
                 &[EVENT_CONTAINER.to_owned()],
                 planner.is_compose().then_some(DOWNTIME),
             );
-            let repeated =
+            let mut repeated =
                 SECOND + DOWNTIME + planner.startup(slice::from_ref(&unit.name)) + IN_SERVICE;
+
+            let mut steps = vec![
+                ScenarioStep { at: SECOND, when: Some(when), ..kill },
+                self.apply(SECOND, CURRENT_VERSION, &[]),
+            ];
+            if needs_restart {
+                let at = repeated + planner.startup(&restarted);
+                steps.push(ScenarioStep {
+                    at,
+                    ..on_hosts(ProcessAction::Restart, &restarted, None)
+                });
+                repeated = at + planner.startup(&restarted) + IN_SERVICE;
+            }
+            steps.push(self.apply(repeated, CURRENT_VERSION, &[]));
 
             ScenarioPhase {
                 load: planner
@@ -184,11 +207,7 @@ impl Upgrade<'_> {
                     .iter()
                     .map(|it| (it.name.value.clone(), LoadChange::Off))
                     .collect(),
-                steps: vec![
-                    ScenarioStep { at: SECOND, when: Some(when), ..kill },
-                    self.apply(SECOND, CURRENT_VERSION, &[]),
-                    self.apply(repeated, CURRENT_VERSION, &[]),
-                ],
+                steps,
                 ..experiment(
                     &format!("kill {} during the upgrade", unit.name),
                     self.until_rolled_out(2),

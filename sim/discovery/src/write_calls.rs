@@ -111,7 +111,8 @@ impl ExperimentPlanner<'_> {
             Vec::from_iter(self.plan.scenario.phases.iter().filter_map(|it| it.length.write()));
         let mut writes = Vec::from_iter(self.clients.iter().flat_map(|it| it.checked_writes()));
         let may_write = self.is_simulated || self.plan.permissions.allows_writes;
-        writes.retain(|(_, name)| may_write && own.iter().all(|it| it.value != *name));
+        let mut seen = BTreeSet::from_iter(own.iter().map(|it| it.value.clone()));
+        writes.retain(|(_, name)| may_write && seen.insert(name.clone()));
         let all = writes.into_iter();
         all.map(|(_, name)| experiment(&format!("check {name}"), PhaseLength::Write(name.into())))
             .collect()

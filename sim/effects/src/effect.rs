@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_record::trial::{ChangeKind, ReadChange, ReadPlace, Trial, WriteTrials};
 
-use crate::snapshot::has_digit;
+use crate::snapshot::{SUM, has_digit};
 
 type Group<'a> = (&'a ReadPlace, ChangeKind);
 
@@ -111,6 +111,15 @@ impl<'a> Effect<'a> {
         }
 
         comparison.excess = seen.into_values().flatten().filter(|it| !is_of_record(it)).collect();
+        // The failed attempt may have added other items too, but not all that the write adds.
+        for read in BTreeSet::from_iter(records.iter().map(|it| it.0)) {
+            let is_added =
+                |it: &&ReadChange| it.kind == ChangeKind::Added && it.place.read == *read;
+            let count = |all: &[&ReadChange]| all.iter().filter(|it| is_added(it)).count();
+            if count(&comparison.excess) < count(&self.changes()) {
+                comparison.excess.retain(|it| !is_added(it));
+            }
+        }
         comparison
     }
 
@@ -141,9 +150,13 @@ impl Comparison<'_> {
             let others = self.excess.iter().chain(&self.foreign);
             let mut others = others.filter(|it| group(it) == group(example));
             match example.kind {
+                // The numbers of a failure's record are part of such a sum.
+                ChangeKind::By if example.place.path.ends_with(SUM) => true,
                 ChangeKind::By => others.any(|it| amount(it) / amount(example) > 1.0),
                 ChangeKind::Set => others.next().is_some(),
-                ChangeKind::Added | ChangeKind::Removed => false,
+                // A failed copy may have taken a sequence number.
+                ChangeKind::Added => others.any(|it| has_digit(&it.value)),
+                ChangeKind::Removed => false,
             }
         })
     }

@@ -4,26 +4,36 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_record::trial::{ChangeKind, KeptItems, ReadChange, ReadPlace};
 
-use crate::snapshot::has_digit;
-
 /// The changes that kept items have had without faults.
 #[derive(Default)]
 pub struct KeptControl {
     values: BTreeMap<(ReadPlace, ChangeKind), BTreeSet<String>>,
+    /// The values that the writes of a flow have set.
+    written: BTreeSet<(ReadPlace, String)>,
 }
 
 impl KeptControl {
+    /// Adds changes that have occurred without a write.
     pub fn add(&mut self, changes: Vec<ReadChange>) {
         for ReadChange { place, kind, value, .. } in changes {
             self.values.entry((place, kind)).or_default().insert(value);
         }
     }
 
-    /// Returns true if the control has such a change. A word must be the same, unless the control has several there:
-    /// a `status` that expires does not explain one that is reverted.
+    /// Adds the changes of a write, and returns their places.
+    pub fn add_effect(&mut self, changes: Vec<ReadChange>) -> BTreeSet<ReadPlace> {
+        let places = changes.iter().map(|it| it.place.clone()).collect();
+        let values = changes.into_iter().filter(|it| it.kind != ChangeKind::By);
+        self.written.extend(values.map(|it| (it.place, it.value)));
+        places
+    }
+
+    /// Returns true if the control has such a change. A return to a value that a write has set needs the same value
+    /// there: a `status` that expires does not explain one that is reverted.
     pub fn explains(&self, ReadChange { place, kind, value, .. }: &ReadChange) -> bool {
         let values = self.values.get(&(place.clone(), *kind));
-        values.is_some_and(|all| all.len() > 1 || all.contains(value) || has_digit(value))
+        let is_reverted = self.written.contains(&(place.clone(), value.clone()));
+        values.is_some_and(|all| !is_reverted || all.contains(value))
     }
 
     /// Returns the places at which it explains all `changes`.

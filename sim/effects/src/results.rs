@@ -8,7 +8,7 @@ use squall_record::{EffectLog, HttpResult, Invariant, Outcome, UncheckedRequest,
 
 use crate::diff::CHANGES_MAX;
 use crate::effect::{Comparison, ExpectedChange};
-use crate::rules::rule_of;
+use crate::rules::{rule_of, truncated_read};
 use crate::{TrialResult, WriteModel};
 
 /// Maximum number of changes in the evidence of a failure.
@@ -67,18 +67,23 @@ fn describe_outcome<'a>(model: &WriteModel<'a>, trial: &'a Trial) -> Option<Stri
 }
 
 /// Returns why a trial does not show that its rule holds.
-fn doubt<'a>(model: &WriteModel<'a>, trial: &'a Trial, result: TrialResult) -> Option<String> {
-    let condition = trial.condition.text();
-    let mut reads = trial.changes.chunk_by(|a, b| a.place.read == b.place.read);
-    if result.is_violation() {
-        Some(format!("a difference did not repeat ({condition})"))
-    } else if result == TrialResult::Unfinished {
-        let outcome = describe_outcome(model, trial)?;
-        Some(format!("it returned 202, and may remain unfinished: {outcome} ({condition})"))
-    } else {
-        let read = &reads.find(|it| it.len() >= CHANGES_MAX)?[0].place.read;
-        Some(format!("{read} has {CHANGES_MAX} changes or more; use a read that returns less"))
+fn doubt<'a>(model: &WriteModel<'a>, trial: &'a Trial) -> Option<String> {
+    if let Some(read) = truncated_read(trial) {
+        return Some(format!(
+            "{read} has {CHANGES_MAX} changes or more; use a read that returns less"
+        ));
     }
+    let reason = match model.evaluate(trial) {
+        TrialResult::Unfinished => {
+            format!(
+                "it returned 202, and may remain unfinished: {}",
+                describe_outcome(model, trial)?
+            )
+        }
+        result if result.is_violation() => "a difference did not repeat".to_owned(),
+        _ => return None,
+    };
+    Some(format!("{reason} ({})", trial.condition.text()))
 }
 
 /// Describes the fields of kept items that a deployment has changed, and that were not sent.
@@ -99,20 +104,16 @@ impl EffectResults {
     fn add_write(&mut self, model: &WriteModel<'_>) {
         let WriteTrials { write, updates, trials, .. } = model.write;
         for rule in [WriteRule::Visible, WriteRule::Atomic, WriteRule::Isolated] {
-            let own = trials.iter().filter(|it| rule_of(it) == Some(rule));
-            let mut decided =
-                own.map(|it| (it, model.evaluate(it))).filter(|it| it.1 != TrialResult::Unknown);
-            let doubt = decided.clone().find_map(|(trial, result)| doubt(model, trial, result));
-
+            let mut own = trials.iter().filter(|it| rule_of(it) == Some(rule));
             if let Some(trial) = model.confirmed_violation(rule) {
                 self.set(write, rule, false);
                 self.failures.push(failure(model, rule, trial));
-            } else if let Some(reason) = doubt {
+            } else if let Some(reason) = own.clone().find_map(|it| doubt(model, it)) {
                 self.unchecked.push(UncheckedRequest::new(
                     format!("that {}", rule.check_name(write)),
                     reason,
                 ));
-            } else if decided.next().is_some()
+            } else if own.any(|it| model.evaluate(it) != TrialResult::Unknown)
                 && (rule != WriteRule::Visible || !updates.is_empty())
             {
                 self.set(write, rule, true);

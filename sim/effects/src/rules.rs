@@ -7,6 +7,7 @@ use squall_record::trial::{
 };
 use squall_record::{HttpResult, Outcome, WriteRule};
 
+use crate::diff::CHANGES_MAX;
 use crate::effect::{Comparison, Effect};
 
 /// The status of a write that is only queued.
@@ -81,7 +82,9 @@ impl<'a> WriteModel<'a> {
             }
             TrialCondition::Calibration if self.stale_update(trial).is_some() => TrialResult::Stale,
             TrialCondition::Calibration | TrialCondition::Sequence => TrialResult::Right,
-            _ if self.change_count() == 0 => TrialResult::Unknown,
+            _ if self.change_count() == 0 || truncated_read(trial).is_some() => {
+                TrialResult::Unknown
+            }
             TrialCondition::Fault(_) => self.evaluate_fault(trial),
             TrialCondition::Race(_) => self.evaluate_race(trial),
         }
@@ -215,6 +218,12 @@ pub(crate) fn rule_of(trial: &Trial) -> Option<WriteRule> {
         TrialCondition::Fault(_) => Some(WriteRule::Atomic),
         TrialCondition::Race(_) => Some(WriteRule::Isolated),
     }
+}
+
+/// Returns a read of which the trial may lack changes.
+pub(crate) fn truncated_read(trial: &Trial) -> Option<&str> {
+    let mut reads = trial.changes.chunk_by(|a, b| a.place.read == b.place.read);
+    Some(&reads.find(|it| it.len() >= CHANGES_MAX)?[0].place.read)
 }
 
 fn is_sample(trial: &Trial) -> bool {

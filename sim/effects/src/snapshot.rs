@@ -87,7 +87,7 @@ fn count_texts(page: &str) -> Value {
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !is_age(line)) {
             let (pattern, sum) = without_values(line);
             if let Some(sum) = sum {
-                *counts.entry(format!("{TEXT}{pattern}` (its numbers)")).or_default() += sum;
+                *counts.entry(format!("{TEXT}{pattern}{SUM}")).or_default() += sum;
             }
             *counts.entry(format!("{TEXT}{pattern}`")).or_default() += 1.0;
         }
@@ -102,6 +102,9 @@ pub(crate) fn is_age(text: &str) -> bool {
 
 /// The start of a key of [`count_texts`]. Such a key that is missing has the value 0.
 pub(crate) const TEXT: &str = "the text `";
+
+/// The end of such a key for the sum of a text's numbers.
+pub(crate) const SUM: &str = "` (its numbers)";
 
 /// Replaces each word that has a digit with `#`, and returns the sum of those that are numbers.
 fn without_values(text: &str) -> (String, Option<f64>) {

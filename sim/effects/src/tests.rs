@@ -151,6 +151,14 @@ fn record_of_a_failed_copy_does_not_excuse_a_lost_update() {
 }
 
 #[test]
+fn retry_may_repeat_a_part_of_a_log() {
+    let logged = |condition, start, log| transfer(condition, &[200], start, ([-5, 5], log));
+    let trials = [100, 200].map(|start| logged(Sequence, start, &["started", "done"])).to_vec();
+    let retried = logged(Fault(String::new()), 300, &["started", "failed", "started", "done"]);
+    assert_eq!(evaluate(&WriteTrials { trials, ..WriteTrials::default() }, &retried), Right);
+}
+
+#[test]
 fn unfinished_write_and_too_many_changes_are_not_checked() {
     let entries = [&["done"][..], &["failed"; 1_000]].concat();
     for (trial, reason) in [
@@ -303,6 +311,7 @@ fn control_explains_only_the_same_kind_of_change() {
     let changes =
         |after: Value| snapshot(&json!({"state": "paid", "at": "t1"})).changes(&snapshot(&after));
     let mut control = KeptControl::default();
+    control.add_effect(Snapshot::default().changes(&snapshot(&json!({"state": "new"}))));
     control.add(changes(json!({"state": "expired", "at": "t2"})));
     let explained = |control: &KeptControl, after| {
         Vec::from_iter(control.explained_places(&changes(after)).into_iter().map(|it| it.path))
@@ -310,8 +319,7 @@ fn control_explains_only_the_same_kind_of_change() {
 
     assert_eq!(explained(&control, json!({"state": "expired", "at": "t3"})), ["at", "state"]);
     assert_eq!(explained(&control, json!({"state": "new"})), [""; 0]);
-    control.add(changes(json!({"state": "archived"})));
-    assert_eq!(explained(&control, json!({"state": "new", "at": "t1"})), ["state"]);
+    assert_eq!(explained(&control, json!({"state": "archived", "at": "t1"})), ["state"]);
 }
 
 #[test]

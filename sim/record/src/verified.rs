@@ -94,6 +94,9 @@ impl fmt::Display for Verified {
 }
 
 impl UncheckedRequest {
+    /// The reason for a check that is skipped after a failure. It matters only if that failure is accepted.
+    pub const AFTER_FAILURE: &str = "another check has failed before it";
+
     pub fn new(request: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { request: request.into(), reason: reason.into() }
     }

@@ -35,6 +35,12 @@ fn has_late_requests(
     });
     let Some(ended_us) = failed.map(|it| it.ended_us()).max() else { return false };
 
+    // Errors that precede the deletion have another cause.
+    let earlier_us = at_us.saturating_sub(ENDPOINT_DELAY_US)..at_us;
+    if requests.iter().any(|it| it.has_failed() && earlier_us.contains(&it.ended_us())) {
+        return false;
+    }
+
     // The record has only the last contact, which may be a retransmission.
     let period_us = at_us..=ended_us.max(delay_us.end);
     let peers = |kind| {

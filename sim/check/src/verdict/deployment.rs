@@ -99,6 +99,24 @@ pub(super) fn unanswerable_checks(run: &Run<'_>, accepted: &[Invariant]) -> Vec<
     unanswered.map(|(index, _)| index).collect()
 }
 
+/// Returns the requests that a client has repeated until an `accepted` failure, and has not sent since.
+pub(super) fn unsent_requests(run: &Run<'_>, accepted: &[Invariant]) -> Vec<String> {
+    let name = |request| run.record.origin.describe_request(request);
+    let mut all = BTreeSet::new();
+    for &index in accepted.iter().filter_map(|it| it.blames.first()) {
+        let (earlier, later) = run.requests.split_at(index);
+        // The steps of a login are sent once.
+        let mut seen = BTreeSet::new();
+        let is_own = |it: &&RequestRecord| it.client == later[0].client;
+        let mut repeated = BTreeSet::from_iter(
+            earlier.iter().filter(is_own).map(name).filter(|it| !seen.insert(*it)),
+        );
+        later.iter().filter(is_own).for_each(|it| _ = repeated.remove(name(it)));
+        all.extend(repeated);
+    }
+    all.into_iter().map(str::to_owned).collect()
+}
+
 impl DeploymentImpact {
     pub(super) fn new(run: &Run<'_>) -> Self {
         if run.deployed_us().is_none() {

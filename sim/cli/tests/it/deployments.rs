@@ -355,3 +355,24 @@ phases: [{phase: a, for: 8s, steps: [{at: 2s, apply: new}]}]";
         "{text}"
     );
 }
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn migration_at_startup_must_be_repeatable() {
+    let compose = |migration: &str| {
+        format!(
+            "services:\n  web: {{image: example/web, restart: always, init: true, ports: ['8000:8000'], volumes: ['data:/data'], \
+             command: [sh, -c, '{migration} /data/v2 && exec /usr/bin/python3 -S -m http.server -d /data']}}\nvolumes: {{data: {{}}}}"
+        )
+    };
+    let old = compose("echo");
+    let removed = "services:\n  gone: {image: example/gone, init: true, command: sleep 9999}\n";
+    let old = old.replace("services:\n", removed);
+    for (migration, status, part) in [("mkdir", 1, "File exists"), ("mkdir -p", 0, "passed")] {
+        let files = [("old/compose.yaml", &*old), ("compose.yaml", &compose(migration))];
+        let project = &directory_with(&format!("deployments-repeat-{status}"), &files);
+        let command =
+            "run . --use '*=installed' --from old --experiment 'kill web during the upgrade'";
+        assert_contains(&run_unwrapped(project, command, status), &[part]);
+    }
+}

@@ -42,7 +42,7 @@ impl References {
 
             let mut is_own = field.place != Place::Body && is_unique_value(chain, field);
             if let Some((position, id)) = self.creation(chain, example, field) {
-                is_own = !is_sign_up(&chain.steps[position].0);
+                is_own = !is_sign_up(&chain.steps[position].0, example);
                 self.0.push((position, field.value.clone()));
                 let template = chain.capture(position, &id.name, id.source);
                 chain.bound.extend(template.map(|template| (whole.clone(), template + format)));
@@ -107,15 +107,16 @@ impl References {
     }
 }
 
-/// Returns true if a creation has a password, or returns a credential to a client that has none.
-fn is_sign_up(creation: &Exchange) -> bool {
-    let has_credential =
-        creation.fields.iter().any(|it| it.place == Place::Header && is_credential_name(&it.name));
-    let mut returned =
-        creation.values.iter().filter(|it| matches!(it.source, CaptureSource::Json(_)));
-    creation.has_password()
-        || (!has_credential
-            && returned.any(|it| is_in("token jwt", &words(&it.name).pop().unwrap_or_default())))
+/// Returns true if a creation has a password, or if it returns a token and only `later` has a credential.
+fn is_sign_up(creation: &Exchange, later: &Exchange) -> bool {
+    let has_credential = |request: &Exchange| {
+        request.fields.iter().any(|it| it.place == Place::Header && is_credential_name(&it.name))
+    };
+    let has_token = creation.values.iter().any(|it| {
+        matches!(it.source, CaptureSource::Json(_))
+            && words(&it.name).iter().any(|word| is_in("token jwt", word))
+    });
+    creation.has_password() || (has_token && !has_credential(creation) && has_credential(later))
 }
 
 /// Returns true if the value of a field is one that an earlier write has sent, and has become unique.

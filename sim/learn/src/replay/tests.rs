@@ -320,7 +320,7 @@ async fn no_request_changes_an_older_item_or_the_login() {
     let products = "curl a/products --json '{\"name\": \"lamp\"}'; curl a/products/1";
     for script in [
         "curl a/todos --json '{}'; curl -X DELETE a/todos/1",
-        "curl a/guests --json '{}'; curl -X DELETE a/guests/1",
+        "curl a/guests --json '{}'; curl -X DELETE a/guests/1 -H 'Authorization: Bearer TOKEN'",
         "curl -X PUT a/shelves/1 --json '{}'",
         "curl a/deleteUser/ --json '{\"id\": 1}'",
     ] {

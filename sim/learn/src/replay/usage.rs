@@ -111,6 +111,9 @@ impl ExampleUsage {
                     continue;
                 }
                 _ if is_among(&reads) => continue,
+                _ if flow.is_some_and(|it| it.login.iter().any(|it| Some(route(it)) == parsed)) => {
+                    PREPARES.to_owned()
+                }
                 _ if let Some(reason) = flow.and(omission) => reason.clone(),
                 Some(Some(Attempt::Failed(reason))) => reason.clone(),
                 _ if let Some(reason) = omission => reason.clone(),

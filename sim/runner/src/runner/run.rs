@@ -204,12 +204,8 @@ impl<'a> ScenarioRun<'a> {
         self.end_scenario(timeline).await;
         self.run_errors.extend(workload_results.await);
         let rules = self.runner.rules();
-        if self.end(Ending::Run, &rules).await
-            && self.durability.has_items()
-            && !self.has_failed(&rules)
-        {
-            self.read_kept_items().await;
-        }
+        self.end(Ending::Run, &rules).await;
+        self.omit_unread_items();
         let Self { run_errors, experiments, effects, quiet_period_us, quiet_seconds_us, .. } = self;
         ScenarioEnd { run_errors, experiments, effects, quiet_period_us, quiet_seconds_us }
     }

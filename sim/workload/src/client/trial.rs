@@ -175,10 +175,14 @@ impl Sender<'_> {
             variables.extend(values);
         }
 
-        // A later login may create another item, such as a cart. The reads must keep showing the first.
-        let first = self.state.account.take().into_iter().flatten();
-        variables.extend(first.filter(|(name, _)| self.is_in_read(name, HttpUrl::path_only)));
-        self.state.account = Some(variables);
+        // A later login may create another cart, for example. The reads of the current items must keep showing theirs.
+        let mut earlier = self.state.account.replace(variables).unwrap_or_default();
+        earlier.retain(|name, _| {
+            self.is_login_capture(name) && self.is_in_read(name, HttpUrl::path_only)
+        });
+        for item in &mut self.state.items {
+            *item = earlier.clone().into_iter().chain(std::mem::take(item)).collect();
+        }
         self.state.session.login = has_succeeded.then(Variables::new);
         has_succeeded.then_some(())
     }
@@ -316,7 +320,9 @@ impl Sender<'_> {
             for item in 0..self.state.items.len() {
                 let variables = self.variables(item);
                 // The key has no credential, which another login would change.
-                let text = Scope { variables: &self.state.items[item], environment: None };
+                let mut own = self.state.items[item].clone();
+                own.retain(|name, _| !self.is_login_capture(name));
+                let text = Scope { variables: &own, environment: None };
                 let text = format!("{number} {}", request_text(text, read));
                 if self.can_send(read, &variables) && requests.iter().all(|it| it.2 != text) {
                     requests.push((read, item, text));
@@ -371,6 +377,17 @@ impl Sender<'_> {
         let old = &self.state.items[item];
         values.retain(|name, _| !old.contains_key(name) || !self.is_in_read(name, |url| &url.path));
         self.state.items[item].extend(values);
+    }
+
+    fn is_login_capture(&self, name: &str) -> bool {
+        let captures = |steps: &[FlowStep]| {
+            steps
+                .iter()
+                .filter_map(FlowStep::request)
+                .flat_map(|it| &it.capture)
+                .any(|it| it.name == name)
+        };
+        captures(&self.client.login) && !captures(&self.client.flow)
     }
 
     /// Returns true if that `part` of a read's URL has the variable.

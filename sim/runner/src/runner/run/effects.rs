@@ -28,6 +28,9 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The shortest time in which the asynchronous work of a write can complete.
 const SETTLE_MIN: Duration = Duration::from_secs(2);
 
+/// How long the reads are repeated to measure how late an effect can be.
+const WATCH: Duration = Duration::from_secs(16);
+
 /// How long a read may fail without a fault, before its error counts as an absent resource.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 

@@ -45,7 +45,14 @@ impl ScenarioRun<'_> {
 
         self.confirm_recovery(rules).await;
         self.evaluate_properties(ending, rules).await;
-        self.make_final_reads(ending, is_quiet).await && is_quiet
+        let has_passed = self.make_final_reads(ending, is_quiet).await && is_quiet;
+
+        // The explanation of a lost write is better than that of a changed item.
+        let is_final = has_passed || (is_quiet && ending == Ending::Run);
+        if is_final && self.durability.has_items() && !self.has_failed(rules) {
+            self.read_kept_items().await;
+        }
+        has_passed
     }
 
     /// Ends the scenario, and waits for its clients and commands.

@@ -89,10 +89,6 @@ impl ScenarioRun<'_> {
         let has_ended = (may_be_short
             && self.end(Ending::Experiment, &rules.clone().with_short_quiet()).await)
             || self.end(Ending::Experiment, &rules).await;
-        // The explanation of a lost write is better than that of a changed item.
-        if has_ended && self.durability.has_items() && !self.has_failed(&rules) {
-            self.read_kept_items().await;
-        }
         let record = self.record_so_far();
         let has_passed =
             has_ended && !self.has_failed(&rules) && !verdict::needs_redeploy(&rules, &record);

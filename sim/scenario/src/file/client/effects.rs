@@ -41,8 +41,16 @@ impl WriteKind {
     pub fn of(name: &str) -> Self {
         let name = name.trim_end_matches('/');
         let all = words(&template::fill(name, |_| Some("")));
-        let has = |verbs: &[&str]| all.iter().any(|word| verbs.contains(&word.as_str()));
-        if has(&["delete", "remove", "destroy"]) {
+        // The name of a GraphQL operation commonly starts with its verb.
+        let operation = all.get(1).filter(|_| !name.contains('/'));
+        let has = |verbs: &[&str]| {
+            verbs.iter().any(|verb| {
+                all.iter().any(|it| it == verb) || operation.is_some_and(|it| it.starts_with(verb))
+            })
+        };
+        if operation.is_some() && has(&["create"]) {
+            Self::Other
+        } else if has(&["delete", "remove", "destroy"]) {
             Self::Delete
         } else if has(&["update", "edit", "patch", "put"]) || name.ends_with('}') {
             Self::Update
@@ -127,5 +135,9 @@ mod tests {
             "POST /${edit}/editions",
         ];
         assert_eq!(names.map(WriteKind::of), [Delete, Delete, Update, Update, Other]);
+        assert_eq!(
+            ["mutation createStatusUpdate", "mutation deletetodo"].map(WriteKind::of),
+            [Other, Delete]
+        );
     }
 }

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use squall_effects::{KeptControl, Snapshot, decided_writes, split_by_sent};
-use squall_record::WriteRule;
 use squall_record::trial::{KeptItems, ReadChange, ReadPlace};
+use squall_record::{UncheckedRequest, WriteRule};
 use squall_scenario::file::client::WriteKind;
 use squall_scenario::file::{Fault, ScenarioPhase};
 use tokio::time::Instant;
 
-use super::{CheckedFlow, SECOND, SETTLE_MIN};
+use super::{CheckedFlow, SECOND, SETTLE_MIN, WATCH};
 use crate::runner::run::ScenarioRun;
 use crate::runner::run::quiet_period::Load;
 
@@ -18,8 +18,8 @@ use crate::runner::run::quiet_period::Load;
 #[derive(Default)]
 pub(in crate::runner::run) struct Durability<'a> {
     kept: Vec<Kept<'a>>,
-    /// The places that each write changes.
-    effects: BTreeMap<String, BTreeSet<ReadPlace>>,
+    /// The places that each write changes, by the name of its client.
+    effects: BTreeMap<&'a str, BTreeMap<String, BTreeSet<ReadPlace>>>,
     /// What has changed in one control would change in the next.
     control: KeptControl,
 }
@@ -77,10 +77,16 @@ impl<'a> ScenarioRun<'a> {
             let reason = if self.durability.explains(&items.changes) {
                 "no read of a kept item shows its effect"
             } else {
-                "a kept item has changed in another way"
+                UncheckedRequest::AFTER_FAILURE
             };
             self.omit_durability(&kept.flow, &items.writes, reason);
             self.effects.kept.push(items);
+        }
+    }
+
+    pub(in crate::runner::run) fn omit_unread_items(&mut self) {
+        for kept in std::mem::take(&mut self.durability.kept) {
+            self.omit_durability(&kept.flow, &[], UncheckedRequest::AFTER_FAILURE);
         }
     }
 
@@ -105,14 +111,14 @@ impl<'a> ScenarioRun<'a> {
         };
         self.run_control(kept, &items.changes).await?;
 
-        let writes = kept.flow.client.checked_writes().into_iter();
-        let effects =
-            writes.filter(|it| !kept.rejected.contains(&it.0)).filter_map(|(_, write)| {
-                let places = self.durability.effects.get(&write)?.clone();
-                Some((write, places))
-            });
+        let mut effects = self.durability.effects.get(&*kept.flow.client.name.value)?.clone();
+        for (position, write) in kept.flow.client.checked_writes() {
+            if kept.rejected.contains(&position) {
+                effects.remove(&write);
+            }
+        }
         items.control = self.durability.control.explained_places(&items.changes);
-        items.writes = decided_writes(&items, &effects.collect());
+        items.writes = decided_writes(&items, &effects);
         Some(items)
     }
 
@@ -141,15 +147,24 @@ impl<'a> ScenarioRun<'a> {
     async fn measure_effects(&mut self, flow: &CheckedFlow<'a>) -> Option<()> {
         flow.user.begin(1);
         let mut before = self.read_all(flow).await?;
+        let mut effects = BTreeMap::new();
         let mut next = 0;
         for (position, write) in flow.client.checked_writes() {
             self.run_steps(flow, 0, next..position + 1).await?;
-            self.pause(SETTLE_MIN).await;
-            let after = self.read_all(flow).await?;
-            let places = before.changes(&after).into_iter().map(|it| it.place);
-            self.durability.effects.entry(write).or_default().extend(places);
-            (before, next) = (after, position + 1);
+            next = position + 1;
+            // A late effect must not count as that of the next write.
+            let mut changes = Vec::new();
+            for delay in [SETTLE_MIN, WATCH] {
+                if changes.is_empty() {
+                    self.pause(delay).await;
+                    let after = self.read_all(flow).await?;
+                    changes = before.changes(&after);
+                    before = after;
+                }
+            }
+            effects.insert(write, self.durability.control.add_effect(changes));
         }
+        self.durability.effects.insert(&flow.client.name.value, effects);
         self.run_steps(flow, 0, next..flow.client.flow.len()).await.map(drop)
     }
 
@@ -168,8 +183,7 @@ impl<'a> ScenarioRun<'a> {
     /// Runs the flow up to its first update, up to its first delete, and to its end.
     async fn create_items(&mut self, flow: &CheckedFlow<'a>) -> Option<Kept<'a>> {
         let writes = flow.client.checked_writes();
-        if writes.len() > 1 && writes.iter().any(|it| !self.durability.effects.contains_key(&it.1))
-        {
+        if writes.len() > 1 && !self.durability.effects.contains_key(&*flow.client.name.value) {
             self.measure_effects(flow).await?;
         }
 
@@ -200,8 +214,10 @@ impl<'a> ScenarioRun<'a> {
         self.pause(SETTLE_MIN).await;
         history.push(self.read_all(flow).await?);
         if let ([(_, write)], [before, after]) = (&writes[..], &history[..]) {
-            let places = before.changes(after).into_iter().map(|it| it.place);
-            self.durability.effects.insert(write.clone(), places.collect());
+            let places = self.durability.control.add_effect(before.changes(after));
+            self.durability
+                .effects
+                .insert(&flow.client.name.value, [(write.clone(), places)].into());
         }
         Some(Kept { flow: flow.clone(), history, sent, rejected, since: Instant::now() })
     }

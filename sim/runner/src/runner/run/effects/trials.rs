@@ -18,13 +18,10 @@ use squall_workload::client::{ActionResult, UserAction};
 use tokio::time::{Instant, sleep_until};
 
 use super::calls::{self, COPIES, PlannedTrial, SampledCalls, TrialSettings};
-use super::{ATTEMPTS_MAX, CheckedFlow, SECOND, SETTLE_MIN};
+use super::{ATTEMPTS_MAX, CheckedFlow, SECOND, SETTLE_MIN, WATCH};
 use crate::call_inventory::ObservedCall;
 use crate::runner::run::final_reads::LAG_MAX;
 use crate::runner::run::{STEP_TIMEOUT, ScenarioRun};
-
-/// How long the reads are repeated to measure how late an effect can be.
-const WATCH: Duration = Duration::from_secs(16);
 
 /// How long the record of a failure is observed, because it may be a step towards the effect.
 const OUTCOME_TIME: Duration = Duration::from_secs(8);
