@@ -30,7 +30,7 @@ pub const MISSING_METRIC: &str = "missing";
 /// Runs `checker` on the operations that have one of `functions` and were reported by a client or
 /// container that matches `of`. An empty `of` matches all.
 ///
-/// An inconclusive result blames the last unsuccessful request of each source.
+/// An inconclusive result blames the last request of each step of a source, if that has not succeeded.
 pub fn check_history(
     run: &RunRecord,
     of: &SingleOrMany<String>,
@@ -41,9 +41,11 @@ pub fn check_history(
         decide(run, &of.0, functions, checker).unwrap_or_else(InvariantResult::inconclusive);
     if result.passed.is_none() {
         let sources = sources(run, &of.0);
-        let failed = run.requests.iter().enumerate().filter(|(_, it)| it.classify() != Outcome::Ok);
-        let mut last = BTreeMap::from_iter(failed.map(|(index, it)| (it.client.as_str(), index)));
-        last.retain(|name, _| sources.contains(name));
+        let own =
+            run.requests.iter().enumerate().filter(|(_, it)| sources.contains(it.client.as_str()));
+        let mut last =
+            BTreeMap::from_iter(own.map(|(index, it)| ((it.client.as_str(), &it.step), index)));
+        last.retain(|_, index| run.requests[*index].classify() != Outcome::Ok);
         result.blames = last.into_values().collect();
     }
     Ok(result)

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use squall_scenario::file::client::{BodyTemplate, FlowStep, StatusRange, WriteKind};
 use squall_scenario::file::{LoadChange, RequestPace, ScenarioClient, ScenarioPhase, StepAction};
-use squall_scenario::is_credential_name;
 
 use crate::experiment::{ActiveClient, ExperimentPlanner, SECOND, pause, round_up, step};
 use crate::operations::PERIOD_MIN;
@@ -80,7 +79,9 @@ fn continuing_if_removed(mut step: FlowStep) -> FlowStep {
 /// A form is omitted, because its token may be valid only once.
 fn has_password(step: &FlowStep) -> bool {
     let Some(BodyTemplate::Json(body)) = step.request().map(|it| &it.body) else { return false };
-    body.as_object().is_some_and(|all| all.keys().any(|it| is_credential_name(it)))
+    body.as_object().is_some_and(|all| {
+        all.keys().any(|it| ["pass", "pwd"].iter().any(|word| it.to_lowercase().contains(word)))
+    })
 }
 
 /// Returns false for a sign-up: it has a new name each time, or may be rejected.

@@ -90,9 +90,12 @@ impl<'a> Effect<'a> {
         foreign.retain(|it| it.kind != ChangeKind::Removed);
 
         // A further item that records a failure is not a repetition, although most of its fields are the same.
-        let records = BTreeSet::from_iter(
-            foreign.iter().copied().filter(|it| !has_digit(&it.value)).filter_map(added_item),
-        );
+        let words = foreign
+            .iter()
+            .copied()
+            .filter(|it| it.kind == ChangeKind::Added && !has_digit(&it.value));
+        let lists = BTreeSet::from_iter(words.clone().map(|it| &it.place));
+        let records = BTreeSet::from_iter(words.filter_map(added_item));
         let is_of_record =
             |it: &&'a ReadChange| added_item(it).is_some_and(|it| records.contains(&it));
         known.sort_by_key(is_of_record);
@@ -111,10 +114,14 @@ impl<'a> Effect<'a> {
         }
 
         comparison.excess = seen.into_values().flatten().filter(|it| !is_of_record(it)).collect();
-        // The failed attempt may have added other items too, but not all that the write adds.
-        for read in BTreeSet::from_iter(records.iter().map(|it| it.0)) {
-            let is_added =
-                |it: &&ReadChange| it.kind == ChangeKind::Added && it.place.read == *read;
+        // The failed attempt may have added other items to that list too, but not all that the write adds.
+        for ReadPlace { read, path } in lists {
+            let list = path.rsplit_once("[]").map_or("", |it| it.0);
+            let is_added = |it: &&ReadChange| {
+                it.kind == ChangeKind::Added
+                    && it.place.read == *read
+                    && it.place.path.starts_with(list)
+            };
             let count = |all: &[&ReadChange]| all.iter().filter(|it| is_added(it)).count();
             if count(&comparison.excess) < count(&self.changes()) {
                 comparison.excess.retain(|it| !is_added(it));
@@ -148,14 +155,23 @@ impl Comparison<'_> {
         let amount = |it: &ReadChange| it.value.parse::<f64>().unwrap_or_default();
         self.missing.iter().all(|ExpectedChange { example, .. }| {
             let others = self.excess.iter().chain(&self.foreign);
+            let is_sum_with_more_texts = example.place.path.strip_suffix(SUM).is_some_and(|text| {
+                others.clone().any(|it| it.place.path.strip_suffix('`') == Some(text))
+            });
             let mut others = others.filter(|it| group(it) == group(example));
             match example.kind {
                 // The numbers of a failure's record are part of such a sum.
-                ChangeKind::By if example.place.path.ends_with(SUM) => true,
+                ChangeKind::By if is_sum_with_more_texts => true,
                 ChangeKind::By => others.any(|it| amount(it) / amount(example) > 1.0),
                 ChangeKind::Set => others.next().is_some(),
                 // A failed copy may have taken a sequence number.
-                ChangeKind::Added => others.any(|it| has_digit(&it.value)),
+                ChangeKind::Added => others.any(|other| {
+                    let is_repeated = self
+                        .present
+                        .iter()
+                        .any(|it| it.place == other.place && it.value == other.value);
+                    has_digit(&other.value) && !is_repeated
+                }),
                 ChangeKind::Removed => false,
             }
         })

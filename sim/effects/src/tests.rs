@@ -159,6 +159,22 @@ fn retry_may_repeat_a_part_of_a_log() {
 }
 
 #[test]
+fn record_of_a_failure_does_not_excuse_a_duplicate_in_another_list() {
+    let pay = |condition, charges: usize, events: &[&str]| {
+        let after = json!({"charges": vec![5; charges], "events": events});
+        trial(condition, &[200], &json!({"charges": [], "events": []}), &after)
+    };
+    let write =
+        WriteTrials { trials: vec![pay(Sequence, 1, &["paid"]); 2], ..WriteTrials::default() };
+    for (charges, expected) in [(1, Right), (2, WrongEffect)] {
+        assert_eq!(
+            evaluate(&write, &pay(Fault(String::new()), charges, &["failed", "paid"])),
+            expected
+        );
+    }
+}
+
+#[test]
 fn unfinished_write_and_too_many_changes_are_not_checked() {
     let entries = [&["done"][..], &["failed"; 1_000]].concat();
     for (trial, reason) in [

@@ -110,7 +110,9 @@ impl References {
 /// Returns true if a creation has a password, or if it returns a token and only `later` has a credential.
 fn is_sign_up(creation: &Exchange, later: &Exchange) -> bool {
     let has_credential = |request: &Exchange| {
-        request.fields.iter().any(|it| it.place == Place::Header && is_credential_name(&it.name))
+        request.fields.iter().any(|it| {
+            it.place != Place::Body && it.place != Place::Path && is_credential_name(&it.name)
+        })
     };
     let has_token = creation.values.iter().any(|it| {
         matches!(it.source, CaptureSource::Json(_))

@@ -48,7 +48,7 @@ impl WriteKind {
                 all.iter().any(|it| it == verb) || operation.is_some_and(|it| it.starts_with(verb))
             })
         };
-        if operation.is_some() && has(&["create"]) {
+        if operation.is_some() && has(&["create"]) && all.iter().all(|it| it != "or") {
             Self::Other
         } else if has(&["delete", "remove", "destroy"]) {
             Self::Delete
@@ -127,6 +127,7 @@ mod tests {
 
     #[test]
     fn any_word_of_a_name_gives_its_kind() {
+        assert_eq!(WriteKind::of("mutation createOrUpdateUser"), Update);
         let names = [
             "POST /deleteUser",
             "mutation productDelete",
