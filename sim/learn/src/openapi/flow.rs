@@ -46,7 +46,7 @@ pub(super) async fn derive<'a>(
         let keys = format!(
             "{} {} id {}id uuid slug key",
             words(name).concat(),
-            words(name).pop()?,
+            words(name).pop().unwrap_or_default(),
             collection.name.trim_end_matches('s')
         );
         let paths = keys.split(' ').filter_map(|key| find_key(&items.responses[0].json, key));
